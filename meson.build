@@ -53,13 +53,13 @@ inc = include_directories('src')
 lively = get_option('b_sanitize') != 'none' and get_option('optimization') == '0' ? ['-O1'] : []
 
 # One folder, one room, one static library; dependencies run downwards in this list only.
-rooms = ['src/base', 'src/problem', 'src/cluster', 'src/resource/types', 'src/config', 'src/heartbeat', 'src/child', 'src/takeover', 'src/cloud', 'src/bgp', 'src/data', 'src/agent', 'src/mount', 'src/mirror', 'src/gluster', 'src/nfs', 'src/monitor',
-         'src/director', 'src/resource', 'src/watch', 'src/alert', 'src/disk', 'src/pill', 'src/fence', 'src/api', 'src/lib', 'src/main', 'src/web',
-         'src/import', 'src/admin', 'src/cli', 'tests/lab', 'man', 'packaging']
+rooms = ['src/base', 'src/base/problem', 'src/cluster', 'src/resource/types', 'src/config', 'src/net/heartbeat', 'src/base/child', 'src/net/address', 'src/net/cloud', 'src/net/bgp', 'src/resource/database', 'src/resource/agent', 'src/resource/mount', 'src/resource/mirror', 'src/resource/gluster', 'src/resource/nfs', 'src/monitor/check',
+         'src/resource/director', 'src/resource', 'src/monitor/watch', 'src/monitor/alert', 'src/quorum/disk', 'src/quorum/pill', 'src/quorum/fence', 'src/api', 'src/api/library', 'src/state', 'src/tools/web',
+         'src/tools/import', 'src/tools/admin', 'src/tools/cli', 'tests/lab', 'man', 'packaging']
 if get_option('tests')
-  rooms += ['sim', 'tests/unit/base', 'tests/unit/problem', 'tests/unit/cluster', 'tests/unit/config', 'tests/unit/heartbeat', 'tests/unit/takeover',
-            'tests/unit/resource', 'tests/unit/agent', 'tests/unit/mount', 'tests/unit/nfs', 'tests/unit/gluster', 'tests/unit/mirror', 'tests/unit/data', 'tests/unit/monitor', 'tests/unit/watch', 'tests/unit/alert', 'tests/unit/director',
-            'tests/unit/bgp', 'tests/unit/child', 'tests/unit/cloud', 'tests/unit/disk', 'tests/unit/import', 'tests/unit/fence', 'tests/unit/admin', 'tests/unit/api', 'tests/unit/main', 'tests/unit/core', 'tests/unit/packaging', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'tests', 'bench']
+  rooms += ['sim', 'tests/unit/base', 'tests/unit/base/problem', 'tests/unit/cluster', 'tests/unit/config', 'tests/unit/net/heartbeat', 'tests/unit/net/address',
+            'tests/unit/resource/engine', 'tests/unit/resource/agent', 'tests/unit/resource/mount', 'tests/unit/resource/nfs', 'tests/unit/resource/gluster', 'tests/unit/resource/mirror', 'tests/unit/resource/database', 'tests/unit/monitor/check', 'tests/unit/monitor/watch', 'tests/unit/monitor/alert', 'tests/unit/resource/director',
+            'tests/unit/net/bgp', 'tests/unit/base/child', 'tests/unit/net/cloud', 'tests/unit/quorum/disk', 'tests/unit/tools/import', 'tests/unit/quorum/fence', 'tests/unit/tools/admin', 'tests/unit/api', 'tests/unit/state', 'tests/unit/daemon/core', 'tests/unit/packaging', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'tests', 'bench']
 endif
 fs = import('fs')
 foreach room : rooms

@@ -1,7 +1,7 @@
 /* Injects faults that end by themselves (disturbance.h). */
 #include "disturbance.h"
 
-#include "world_arbiter.h"
+#include "world/arbiter_model.h"
 
 static void set_network(struct world *w, enum disturbance kind, uint8_t node, bool down)
 {

@@ -1,7 +1,7 @@
 /* Faults that end by themselves, for the scenarios and for the random schedules. */
 #pragma once
 
-#include "world.h"
+#include "world/world.h"
 
 /* By how much the outage may exceed the disturbance. */
 #define DISTURBANCE_EXTRA span_ms(500)

@@ -1,9 +1,9 @@
 /* The main program of haven-sim, the deterministic simulator for src/cluster. It runs either named scenarios
- * (scenarios.h) or random fault schedules (schedule.h), and checks the cluster's invariants. */
-#include "scenarios.h"
-#include "schedule.h"
-#include "tally.h"
-#include "world_arbiter.h"
+ * (scenarios/runner.h) or random fault schedules (schedule/schedule.h), and checks the cluster's invariants. */
+#include "scenarios/runner.h"
+#include "schedule/schedule.h"
+#include "stats.h"
+#include "world/arbiter_model.h"
 
 #include <errno.h>
 #include <getopt.h>

@@ -2,7 +2,7 @@
  * requests to the hooks. */
 #include "api/api.h"
 
-#include "api/api_client.h"
+#include "api/client_connection.h"
 #include "api/request.h"
 #include "api/view_json.h"
 #include "base/handle.h"

@@ -29,7 +29,7 @@
 #pragma once
 
 #include "api/journal.h"
-#include "api/peer.h"
+#include "api/peer_credentials.h"
 #include "api/request.h"
 #include "api/view.h"
 

@@ -3,6 +3,6 @@ view_lib = static_library('view', 'print.c', 'view.c', 'view_changes.c', 'view_h
                           dependencies: [jansson])
 view = declare_dependency(link_with: view_lib, include_directories: inc, dependencies: [base, problem, jansson])
 
-api_lib = static_library('api', 'api.c', 'api_client.c', 'error.c', 'journal.c', 'journal_disk.c', 'peer.c', 'request.c', include_directories: inc,
+api_lib = static_library('api', 'api.c', 'client_connection.c', 'error.c', 'journal.c', 'journal_disk.c', 'peer_credentials.c', 'request.c', include_directories: inc,
                          c_args: release, dependencies: [uv, jansson])
 api = declare_dependency(link_with: api_lib, include_directories: inc, dependencies: [view, uv])

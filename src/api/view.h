@@ -1,4 +1,4 @@
-/* A view is a snapshot of one node's knowledge of the cluster, as plain data. src/core fills it, and src/api
+/* A view is a snapshot of one node's knowledge of the cluster, as plain data. src/daemon/core fills it, and src/api
  * converts it to JSON or text.
  *
  * All strings are copied into fixed-size buffers, so a view can outlive the objects that it describes. Fields
@@ -6,14 +6,14 @@
 #pragma once
 
 #include "base/instant.h"
-#include "base/protection.h"
+#include "base/system/protection.h"
 #include "config/config.h"
-#include "problem/problem.h"
+#include "base/problem/problem.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VIEW_CODE 32 /* Buffer size for a machine-readable reason code: a name from cluster/code.h, or "". */
+#define VIEW_CODE 32 /* Buffer size for a machine-readable reason code: a name from cluster/reason_code.h, or "". */
 
 struct view_link {
         char name[64]; /* For example "eth0 10.0.0.2", or only the address. */

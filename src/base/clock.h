@@ -1,5 +1,5 @@
 /* Reads a given POSIX clock as an integer, rounded down. Use these functions for file timestamps, CPU time
- * and other values that need a particular clock or unit. Otherwise prefer the types of base/instant.h. */
+ * and other values that need a particular clock or unit. Otherwise prefer the types of instant.h. */
 #pragma once
 
 #include <stdint.h>

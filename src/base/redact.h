@@ -1,7 +1,7 @@
 /* Removes known secrets from the output of other programs and the replies of servers.
  *
  * The table of secrets belongs to the whole process, like the log. A secret is never removed from the table,
- * because a program that was started before a reload can still print an old one. config/secret.h decides
+ * because a program that was started before a reload can still print an old one. config/output/secret.h decides
  * which values are secrets. Both functions are thread-safe. */
 #pragma once
 

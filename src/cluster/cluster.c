@@ -1,10 +1,10 @@
 /* The entry points of the cluster state machine (cluster.h): initialization, event dispatch and
  * reconfiguration. */
-#include "cluster/brain.h"
+#include "cluster/cluster_internal.h"
 
 #include "base/duration.h"
 #include "base/text.h"
-#include "cluster/freeze.h"
+#include "cluster/freeze/freeze.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -28,11 +28,11 @@
 #pragma once
 
 #include "base/instant.h"
-#include "cluster/arbiter.h"
-#include "cluster/code.h"
+#include "cluster/arbiter/arbiter.h"
+#include "cluster/reason_code.h"
 #include "cluster/document.h"
 #include "cluster/message.h"
-#include "cluster/timing.h"
+#include "cluster/timing/timing.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -47,7 +47,7 @@
 
 enum cluster_failback { FAILBACK_AT_ONCE, FAILBACK_NEVER, FAILBACK_LATER };
 
-/* What the leader does about a group that has failed while running, after any local restarts (on_failure.c). */
+/* What the leader does about a group that has failed while running, after any local restarts (groups/failure_policy.c). */
 enum cluster_on_failure {
         CLUSTER_ON_FAILURE_MOVE,
         CLUSTER_ON_FAILURE_STOP,
@@ -69,21 +69,21 @@ struct cluster_group {
         enum cluster_failback failback;
         span failback_after; /* delay for FAILBACK_LATER */
         span forgive_after;  /* how long a failure record lasts; 0: until `haven clear` */
-        span freeze_timeout; /* how long the group may stay frozen (freeze.h); 0: it is stopped instead */
+        span freeze_timeout; /* how long the group may stay frozen (freeze/freeze.h); 0: it is stopped instead */
         span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
         bool mirrors;        /* the group replicates directories */
         bool uses_epoch;     /* a process gets HAVEN_EPOCH, so it must not resume under another epoch */
         bool remote_start;   /* a start sends requests that cannot be recalled, so a failback waits for it */
         bool data;           /* the group has exclusive data, so rules 14 and 15 apply */
         bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
-        bool everywhere;     /* runs on all of its nodes at once, without a lease (everywhere.c) */
+        bool everywhere;     /* runs on all of its nodes at once, without a lease (groups/everywhere.c) */
         /* The group's `with` setting names another group. That group's node list and failback setting apply
          * to both. */
         bool follows;
-        bool lock;        /* a lock, which is in no configuration file (lock.c) */
+        bool lock;        /* a lock, which is in no configuration file (groups/lock.c) */
         uint16_t load;    /* how much of a node's capacity the group uses */
         int16_t priority; /* groups with a higher priority are placed first */
-        /* Each of the group's nodes has a copy of its data (copies.c). Such a group cannot also have `data`
+        /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot also have `data`
          * or `everywhere` set. */
         bool copies;
         uint8_t copies_max;      /* maximum number of synchronous replicas; 0: no limit */
@@ -93,9 +93,9 @@ struct cluster_group {
         bool strict;             /* no write is acknowledged without a replica (K11) */
         enum cluster_initial initial;
         enum cluster_on_failure on_failure;
-        bool migrates; /* a switchover is a live migration, if possible (migration.c) */
+        bool migrates; /* a switchover is a live migration, if possible (groups/migration.c) */
         bool fences_after_stop_failure;
-        uint8_t instances; /* with `everywhere`: maximum number of nodes (instances.c); 0: no limit */
+        uint8_t instances; /* with `everywhere`: maximum number of nodes (groups/instances.c); 0: no limit */
         /* The remaining fields are masks of group indices. `with` and `apart` are symmetric. */
         /* Groups that must run on the same node as this group. The mask may include this group, but never
          * includes a group that runs everywhere. */
@@ -106,7 +106,7 @@ struct cluster_group {
          * them has failed. */
         uint64_t company;
         /* A subset of `after`. This group is restarted when one of these groups restarts or moves
-         * (restart_with.c). */
+         * (groups/restart_with.c). */
         uint64_t restart_with;
 };
 
@@ -123,7 +123,7 @@ struct cluster_settings {
         uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
         uint8_t link_count;
         struct timing timing;
-        /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead` (pace.h),
+        /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead` (timing/delay_stats.h),
          * normally PACE_ROUND. With tuning, `timing` holds only the initial values. 0 turns the tuning off,
          * so that `timing` applies unchanged. */
         span pace_round;
@@ -263,7 +263,7 @@ enum cluster_event_kind {
         CLUSTER_EV_ARBITER, /* the reply to todo.question */
         CLUSTER_EV_ORDER,   /* a command from an operator on this node */
         CLUSTER_EV_LEAVE,   /* havend is stopping: hand over all groups, then exit */
-        CLUSTER_EV_DETACH,  /* exit, and leave the groups running (detach.h) */
+        CLUSTER_EV_DETACH,  /* exit, and leave the groups running (groups/detach.h) */
         CLUSTER_EV_FENCED,  /* ACTION_FENCE has ended; `yes`: a status query confirmed that `node` is off */
         /* `penalty` is the new amount by which failing health checks lower this node's preference score for
          * all groups. */
@@ -476,7 +476,7 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
 /* Replaces the settings, which must have the same `node_count` and `self`. Groups are matched by ID. Returns
  * 0, or -EBUSY without changing anything in these cases, in which the caller must reject the reload:
  *  - A group that this node holds is removed, or its `everywhere` setting changes.
- *  - A group that was removed earlier is still being stopped (unnamed.c).
+ *  - A group that was removed earlier is still being stopped (groups/unconfigured.c).
  *  - The existing locks do not fit next to the new groups, or one of them has the ID of a new group. */
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *settings);
 /* Returns whether any part of the group with this ID (not index) may be running on this node. */

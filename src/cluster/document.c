@@ -3,14 +3,14 @@
 
 #include "base/bytes.h"
 #include "cluster/message.h"
-#include "cluster/timing.h"
+#include "cluster/timing/timing.h"
 #include "cluster/version.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
 
-/* The encoding is big-endian. A fixed header is followed by fields (bytes.h), each with a tag and a length.
+/* The encoding is big-endian. A fixed header is followed by fields (base/bytes.h), each with a tag and a length.
  * The encoding is canonical, so equal documents have equal bytes: tags are in ascending order, and fields
  * that have their default value are omitted.
  *
@@ -316,7 +316,7 @@ static void put_nodes(struct writer *w, const struct document *d)
         part_end(w, nodes);
 }
 
-/* Returns whether heartbeats are so infrequent that lost messages must be retransmitted (timing.h). Older
+/* Returns whether heartbeats are so infrequent that lost messages must be retransmitted (timing/timing.h). Older
  * releases cannot retransmit, so DOCUMENT_TIMING then gives them a shorter interval, and DOCUMENT_SELDOM has
  * the real one. */
 static bool is_seldom(const struct document_timing *t)

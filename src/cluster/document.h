@@ -47,7 +47,7 @@ struct debt {
  * switches to the new mode only when no node still runs the group in the old one. */
 enum group_spread {
         GROUP_ON_ONE,
-        GROUP_EVERYWHERE, /* the group has no owner (everywhere.c) */
+        GROUP_EVERYWHERE, /* the group has no owner (groups/everywhere.c) */
         GROUP_ENDING,     /* it ran everywhere; no node may start it, but some may still be running it */
         GROUP_SPREADS
 };
@@ -104,7 +104,7 @@ struct assignment {
         /* number of the last change to `current`, such as an owner's request; only increases */
         uint32_t serial;
         enum copies_begin begin;
-        /* For a lock (lock.c), its name with LOCK_MARK, which is in no configuration file. "" for a group. */
+        /* For a lock (groups/lock.c), its name with LOCK_MARK, which is in no configuration file. "" for a group. */
         char lock[DOCUMENT_NAME];
 };
 
@@ -149,7 +149,7 @@ struct document {
         uint32_t members;
         uint8_t feature_level; /* supported by every member; the leader raises it and never lowers it */
         struct document_timing timing;
-        /* The cluster was created without configured timing. It tunes the timing automatically (pace.h) for
+        /* The cluster was created without configured timing. It tunes the timing automatically (timing/delay_stats.h) for
          * as long as the configuration sets none. */
         bool paces;
         bool maintenance;

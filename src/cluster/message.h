@@ -2,13 +2,13 @@
  * is sent repeatedly. Nothing depends on the arrival of one particular message (docs/rules.md, rule 17), and
  * a newer message replaces all earlier ones.
  *
- * This is the decoded form; src/heartbeat encodes and sends it. Nodes are identified by their indices, which
+ * This is the decoded form; src/net/heartbeat encodes and sends it. Nodes are identified by their indices, which
  * are the same on all nodes whose `members` digests are equal. */
 #pragma once
 
 #include "base/instant.h"
 #include "cluster/document.h"
-#include "cluster/pace.h"
+#include "cluster/timing/delay_stats.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -98,7 +98,7 @@ struct copy {
         struct epoch epoch;
 };
 
-/* A node's progress in a live migration (migration.c). */
+/* A node's progress in a live migration (groups/migration.c). */
 enum migration_phase {
         MIGRATION_NONE,
         /* Phases of the source. */
@@ -120,7 +120,7 @@ static inline bool migration_is_incoming(enum migration_phase phase)
         return phase >= MIGRATION_PREPARING;
 }
 
-/* A node's part in freezing a group (freeze.h). */
+/* A node's part in freezing a group (freeze/freeze.h). */
 enum freeze_phase {
         FREEZE_NONE,
         FREEZE_PENDING, /* the group is being frozen, and may still be active */
@@ -138,7 +138,7 @@ struct hold {
         bool unfit;   /* other nodes are preferred for the group; for a lock: no program there requests it */
         bool refused; /* the epoch `sealed` did not start, because another host uses the group's address */
         /* This flag has two meanings. With HOLD_STARTED, the group is restarting on that node
-         * (restart_with.c). In any other state, the epoch `sealed` ended because its start failed, which
+         * (groups/restart_with.c). In any other state, the epoch `sealed` ended because its start failed, which
          * counts as a failure. */
         bool start_failed;
         enum migration_phase migration;
@@ -192,7 +192,7 @@ struct order_result {
         int8_t error; /* enum order_error in cluster.h; 0: success */
 };
 
-/* The sender's report of the delays that it has measured (pace.h). It is sent once a second, and in the first
+/* The sender's report of the delays that it has measured (timing/delay_stats.h). It is sent once a second, and in the first
  * message after a pause. */
 struct pace_word {
         bool present;
@@ -202,7 +202,7 @@ struct pace_word {
         struct pace_view view;
 };
 
-/* The sender's report on groups that cannot be frozen (restart_cost.h). It is sent once a second. */
+/* The sender's report on groups that cannot be frozen (timing/restart_cost.h). It is sent once a second. */
 struct restart_report {
         bool present;
         uint64_t unfreezable; /* bit i: the sender cannot freeze a resource of group i of its configuration */

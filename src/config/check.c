@@ -4,8 +4,8 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "config/url.h"
-#include "config/words.h"
+#include "config/value/url.h"
+#include "config/schema/schema.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -2,12 +2,12 @@
  * encodes this definition and sends it to haven-checker.
  *
  * To add a type of check, add a value to enum check_kind, a struct for its options to the union, its settings
- * to words_check.c, a case to check_target(), and a probe (monitor/probe.h). Each option is one row in
- * words_check.c, which drives parsing, printing, comparison and encoding. */
+ * to schema/check.c, a case to check_target(), and a probe (monitor/check/probe.h). Each option is one row in
+ * schema/check.c, which drives parsing, printing, comparison and encoding. */
 #pragma once
 
 #include "base/instant.h"
-#include "base/ip.h"
+#include "base/net/ip.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -217,7 +217,7 @@ struct check_mirror {
 struct config_check {
         enum check_kind kind;
         char name[NAME_SIZE]; /* Unique within the enclosing section; defaults to the type's name. */
-        uint32_t id;          /* Set for the checks of groups and nodes; see number.h. */
+        uint32_t id;          /* Set for the checks of groups and nodes; see build/check_ids.h. */
         struct config_place place;
         span interval;
         /* Used instead of `interval` while the latest result disagrees with the check's up or down state. */

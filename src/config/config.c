@@ -1,19 +1,19 @@
 /* Loads and frees a configuration, and answers queries about it. Loading has four stages: parse the files
- * (read.h), build the structs (build.h), validate them (judge.h) and compute the digests (digest.h). */
+ * (parser/parser.h), build the structs (build/build.h), validate them (validate/validate.h) and compute the digests (output/digest.h). */
 #include "config/config.h"
 
 #include "base/text.h"
-#include "cluster/pace.h"
-#include "config/build.h"
-#include "config/command.h"
-#include "config/digest.h"
-#include "config/judge.h"
-#include "config/number.h"
-#include "config/print_inside.h"
-#include "config/read.h"
+#include "cluster/timing/delay_stats.h"
+#include "config/build/build.h"
+#include "config/parser/argv.h"
+#include "config/output/digest.h"
+#include "config/validate/validate.h"
+#include "config/build/check_ids.h"
+#include "config/output/print_internal.h"
+#include "config/parser/parser.h"
 #include "config/resource_type.h"
 #include "config/strict.h"
-#include "config/words.h"
+#include "config/schema/schema.h"
 
 #include <assert.h>
 #include <errno.h>

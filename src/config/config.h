@@ -7,10 +7,10 @@
 #pragma once
 
 #include "base/instant.h"
-#include "base/ip.h"
+#include "base/net/ip.h"
 #include "config/check.h"
 #include "config/maximums.h"
-#include "config/period.h"
+#include "config/value/period.h"
 #include "config/resource.h"
 
 #include <stdbool.h>
@@ -43,8 +43,8 @@ struct config_node {
         struct ip address[LINKS_MAX]; /* The i-th addresses of all nodes form one link. */
         char address_text[LINKS_MAX][IP_TEXT];
         size_t local_count;         /* 0, or equal to `address_count`. */
-        struct ip local[LINKS_MAX]; /* Behind NAT, what the node itself has for each address (local.h). */
-        char **interfaces;          /* NAME=OWN-NAME strings (local.h). */
+        struct ip local[LINKS_MAX]; /* Behind NAT, what the node itself has for each address (node_overrides.h). */
+        char **interfaces;          /* NAME=OWN-NAME strings (node_overrides.h). */
         /* Local addresses that select the interfaces for multicast and broadcast heartbeats. */
         size_t multicast_count;
         struct ip multicast[LINKS_MAX];
@@ -293,7 +293,7 @@ struct config_alert {
         char ca[256];          /* CA file; if empty, the system's trust store. */
 };
 
-/* Whether a node uses the eBPF lease filter (takeover/gate.h), which blocks its virtual IPs when its lease
+/* Whether a node uses the eBPF lease filter (net/address/lease_gate/gate.h), which blocks its virtual IPs when its lease
  * expires. TRY uses the filter if it is available. REQUIRE lets a node hold a virtual IP only with the
  * filter. OFF never uses it. */
 enum gate_wish { GATE_WISH_TRY, GATE_WISH_REQUIRE, GATE_WISH_OFF };
@@ -384,7 +384,7 @@ struct config {
         struct config_alert *alert;
         uint32_t members_digest; /* Hash of the sorted node names and the arbiter's type and disk. */
         uint32_t arbiter_digest; /* Hash of the arbiter's type and disk. */
-        uint64_t digest;         /* Hash of the whole configuration; see digest.h. */
+        uint64_t digest;         /* Hash of the whole configuration; see output/digest.h. */
         char *text;              /* The canonical text, as config_print() writes it. */
         char *notes; /* Warnings about valid but suspicious settings, as lines FILE:LINE: TEXT; or NULL. */
 };

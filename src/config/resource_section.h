@@ -3,7 +3,7 @@
 #pragma once
 
 #include "config/resource_type.h"
-#include "config/words.h"
+#include "config/schema/schema.h"
 
 /* Units for the limits of a duration. */
 #define MS     1000LL

@@ -5,14 +5,14 @@
 #pragma once
 
 #include "base/instant.h"
-#include "base/ip.h"
-#include "base/route.h"
-#include "config/bgp.h"
+#include "base/net/ip.h"
+#include "base/net/route.h"
+#include "config/resource/bgp.h"
 #include "config/check.h"
-#include "config/director.h"
+#include "config/resource/director.h"
 #include "config/maximums.h"
-#include "config/mirror.h"
-#include "config/provider.h"
+#include "config/resource/mirror.h"
+#include "config/resource/cloud_provider.h"
 
 /* SCRIPT_LSB calls /etc/init.d/NAME ACTION. SCRIPT_HEARTBEAT calls resource.d/NAME ARG... ACTION. */
 enum script_style { SCRIPT_LSB, SCRIPT_HEARTBEAT };
@@ -100,7 +100,7 @@ struct config_database_resource {
         char programs[256];    /* Directory of the server's programs; if empty, found by version. */
         enum replication_tls replication_tls;
         char replication_ca[256];                 /* Trusted certificates for REPLICATION_TLS_VERIFY. */
-        struct config_replica replica[NODES_MAX]; /* Sorted by name; see config/replicas.h. */
+        struct config_replica replica[NODES_MAX]; /* Sorted by name; see resource/replicas.h. */
         size_t replica_count;
         bool synchronous_strict;
         char user[32]; /* The user that runs the server. */

@@ -1,7 +1,7 @@
 /* Queries that apply to a resource of any type. See resource_type.h. */
 #include "config/resource_type.h"
 
-#include "config/command.h"
+#include "config/parser/argv.h"
 
 #include <string.h>
 

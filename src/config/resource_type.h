@@ -2,7 +2,7 @@
  * traits by which the rest of haven treats it.
  *
  * Each type defines its descriptor in src/resource/types/NAME/settings.c. Descriptors are part of the
- * configuration library, so they must not refer to a driver (resource/kind.h). They are constant, and any
+ * configuration library, so they must not refer to a driver (resource/engine/resource_ops.h). They are constant, and any
  * thread may use them. */
 #pragma once
 
@@ -33,7 +33,7 @@ enum freeze_method {
 /* Only `name`, the settings table and `same_instance` are required. */
 struct resource_type {
         const char *name; /* The keyword of the section. */
-        /* The settings table (words.h), which drives parsing, printing, comparison and the digest. */
+        /* The settings table (schema/schema.h), which drives parsing, printing, comparison and the digest. */
         const struct word *words;
         size_t word_count;
 

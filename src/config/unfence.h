@@ -3,7 +3,7 @@
 #pragma once
 
 #include "config/config.h"
-#include "config/tree.h"
+#include "config/parser/syntax_tree.h"
 
 #define UNFENCE_KEY 24
 

@@ -3,7 +3,7 @@
 #include "config/witness_config.h"
 
 #include "base/text.h"
-#include "config/read.h"
+#include "config/parser/parser.h"
 
 #include <ctype.h>
 #include <errno.h>

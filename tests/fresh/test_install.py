@@ -58,6 +58,6 @@ def test_all_that_the_tests_call_is_on_the_list(lab, installed):
 
     said("meson", "setup", "/tmp/build", CLONE, "--auto-features=enabled", timeout=600)
     said("ninja", "-C", CLONE + "/build", "lab-tools", timeout=600)
-    kinds = said(CLONE + "/tests/lab/run", CLONE + "/tests/lab/test_kinds.py", timeout=1200)
+    kinds = said(CLONE + "/tests/lab/run", CLONE + "/tests/lab/monitor/test_kinds.py", timeout=1200)
     assert " skipped" not in kinds, kinds[-2000:]
     said(CLONE + "/tests/guest/run", CLONE + "/tests/guest/test_guest_itself.py", timeout=900)

@@ -1,11 +1,11 @@
 /* What arrives from another node beside its heartbeats: any bytes as a post, as the record of a failure, of a
  * mark, of a notice, and as the file on the disk. What is taken is within its limits and can be read again.
  */
-#include "alert/notice.h"
-#include "alert/sent.h"
-#include "watch/board.h"
-#include "watch/watch.h"
-#include "watch/watch_past.h"
+#include "monitor/alert/notification.h"
+#include "monitor/alert/delivery_history.h"
+#include "monitor/watch/alert_state.h"
+#include "monitor/watch/watch.h"
+#include "monitor/watch/trap_record.h"
 
 #include <assert.h>
 #include <stdint.h>

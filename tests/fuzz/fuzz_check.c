@@ -2,8 +2,8 @@
  * out of bounds; a definition that is accepted is written again as one that is, and no report carries what is
  * not printable. */
 #include "config/check.h"
-#include "monitor/kinds/dns_answer.h"
-#include "monitor/packet.h"
+#include "monitor/check/types/dns_answer.h"
+#include "monitor/check/protocol.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* Two records, a header and mail of any bytes. What is taken for good has lengths and values that can be;
  * sealed again under our key it reads back to the same. Half of the inputs get right checksums, or nothing
  * would pass. */
-#include "disk/format.h"
-#include "pill/pill.h"
+#include "quorum/disk/format.h"
+#include "quorum/pill/format.h"
 
 #include <assert.h>
 #include <sodium.h>

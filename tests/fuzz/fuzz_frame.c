@@ -1,6 +1,6 @@
 /* What arrives on a serial line: any bytes. Nothing may be read or written out of bounds; what is found is a
  * frame that says the same when written again; and whatever came before, a frame that follows is found. */
-#include "heartbeat/frame.h"
+#include "net/heartbeat/frame.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Arbitrary bytes as an HTTP response. The result must not depend on how the input is split. The first byte
  * selects the request method and the size of the pieces. The response is also parsed as a URL. */
-#include "monitor/kinds/http_response.h"
-#include "monitor/kinds/http_url.h"
+#include "monitor/check/types/http/response_parser.h"
+#include "monitor/check/types/http/url.h"
 
 #include <assert.h>
 #include <stdlib.h>

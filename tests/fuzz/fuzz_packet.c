@@ -1,10 +1,10 @@
 /* What arrives from the network: any bytes as a packet, as a body that the seal found genuine, and as a
  * document. Nothing may read out of bounds; what is accepted is within the limits that message.h and
- * document.h promise, and is written again as it was read. */
+ * cluster/document.h promise, and is written again as it was read. */
 #include "cluster/document.h"
-#include "heartbeat/inquiry.h"
-#include "heartbeat/packet.h"
-#include "heartbeat/seal.h"
+#include "net/heartbeat/witness_protocol.h"
+#include "net/heartbeat/packet.h"
+#include "net/heartbeat/cipher.h"
 
 #include <assert.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 /* What a RADIUS server answers: any bytes, and the same ones signed as they must be. They are read within
  * bounds, and only what is signed counts. */
-#include "monitor/kinds/radius_packet.h"
+#include "monitor/check/types/radius_packet.h"
 
 #include <assert.h>
 #include <openssl/evp.h>

@@ -1,6 +1,6 @@
 /* What a SIP server answers: any bytes. It is read within bounds, and a head that is cut is not yet another
  * one. */
-#include "monitor/kinds/sip_answer.h"
+#include "monitor/check/types/sip_response.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* A trap of mon: any bytes. Nothing is read out of bounds, and what is taken has its ends. */
-#include "monitor/kinds/trap_read.h"
+#include "monitor/check/types/trap_parser.h"
 
 #include <assert.h>
 #include <stdint.h>

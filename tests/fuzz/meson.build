@@ -1,9 +1,9 @@
 # meson setup -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false with CC=clang; then fuzz-NAME CORPUS
 if get_option('fuzz')
-  checks_read = declare_dependency(sources: '../../src/monitor/kinds/dns_answer.c', dependencies: [monitor, cc.find_library('resolv')])
-  http_read = declare_dependency(sources: ['../../src/monitor/kinds/http_response.c', '../../src/monitor/kinds/http_url.c'], dependencies: monitor)
-  radius_read = declare_dependency(sources: '../../src/monitor/kinds/radius_packet.c', dependencies: [monitor, libcrypto])
-  trap_read = declare_dependency(sources: '../../src/monitor/kinds/trap_read.c', dependencies: monitor)
+  checks_read = declare_dependency(sources: '../../src/monitor/check/types/dns_answer.c', dependencies: [monitor, cc.find_library('resolv')])
+  http_read = declare_dependency(sources: ['../../src/monitor/check/types/http/response_parser.c', '../../src/monitor/check/types/http/url.c'], dependencies: monitor)
+  radius_read = declare_dependency(sources: '../../src/monitor/check/types/radius_packet.c', dependencies: [monitor, libcrypto])
+  trap_read = declare_dependency(sources: '../../src/monitor/check/types/trap_parser.c', dependencies: monitor)
   fuzz_rooms = {'board': alert, 'check': checks_read, 'config': config, 'data': data_talk, 'disk': pill, 'frame': heartbeat, 'ldirectord': director, 'packet': heartbeat, 'radius': radius_read, 'redis': monitor,
                 'http': http_read, 'sip': monitor, 'trap': trap_read}
 

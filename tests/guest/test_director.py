@@ -279,7 +279,7 @@ def test_the_kernels_table_is_what_was_made_and_what_ipvsadm_sees(guest):
     alpha.boot()
     alpha.wait()
     # in a network of its own
-    done = alpha.run(program("tests/unit/director/director-kernel"), timeout=600, check=False)
+    done = alpha.run(program("tests/unit/resource/director/director-kernel"), timeout=600, check=False)
     print(done.stdout)
     assert done.returncode == 0, done.stdout + done.stderr
 

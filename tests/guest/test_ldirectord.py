@@ -1,6 +1,6 @@
 """haven-ldirectord beside Debian's ldirectord, in a kernel that has IPVS. What the original makes of every file in
 ldirectord/ has been written down (ldirectord/recorded.json, by ldirectord/record); a few of them are tried here each time, and
-tests/unit/director has haven's side of all. LDIRECTORD_ALL=1 feeds all of them to haven-ldirectord (two minutes), and two to the
+tests/unit/resource/director has haven's side of all. LDIRECTORD_ALL=1 feeds all of them to haven-ldirectord (two minutes), and two to the
 installed ldirectord, which in a guest takes longer to begin than all else here; beside it haven is tried in test_tables.py, too.
 
 All tests have one machine, for its boot takes as long as a test. On a busy one a check may be late, and a server that works be

@@ -7,27 +7,27 @@ The last is a scenario, or 'random ARGUMENTS' for schedules, or None for an open
 there fails the test: then the rule has moved, and the row with it.
 """
 
-E = "src/cluster/election.c"
-L = "src/cluster/leader.c"
-T = "src/cluster/tenure.c"
-TA = "src/cluster/tenure_adopt.c"
-S = "src/cluster/speak.c"
-H = "src/cluster/hear.c"
-G = "src/cluster/govern.c"
+E = "src/cluster/consensus/election.c"
+L = "src/cluster/consensus/leader.c"
+T = "src/cluster/groups/ownership.c"
+TA = "src/cluster/groups/ownership_adopt.c"
+S = "src/cluster/consensus/send.c"
+H = "src/cluster/consensus/receive.c"
+G = "src/cluster/placement/leader_decisions.c"
 C = "src/cluster/cluster.c"
-F = "src/cluster/fencing.c"
-A = "src/cluster/arbiter.c"
-W = "src/cluster/witness.c"
-D = "src/disk/voter.c"
-M = "src/cluster/arbiter_strong.c"
-U = "src/cluster/unnamed.c"
-X = "src/cluster/arbiter_fence.c"
-K = "src/cluster/copies.c"
-KG = "src/cluster/copies_govern.c"
-KE = "sim/world_engine.c"
-LO = "src/cluster/lock.c"
-MI = "src/cluster/migration.c"
-P = "src/cluster/park.c"
+F = "src/cluster/consensus/fencing.c"
+A = "src/cluster/arbiter/arbiter.c"
+W = "src/cluster/arbiter/witness_vote.c"
+D = "src/quorum/disk/voter.c"
+M = "src/cluster/arbiter/strong_arbiter.c"
+U = "src/cluster/groups/unconfigured.c"
+X = "src/cluster/arbiter/fence_arbiter.c"
+K = "src/cluster/replication/replication.c"
+KG = "src/cluster/replication/sync_set.c"
+KE = "sim/world/database.c"
+LO = "src/cluster/groups/lock.c"
+MI = "src/cluster/groups/migration.c"
+P = "src/cluster/freeze/park.c"
 
 RANDOM = "random --arbiter all"
 DATA = "random --arbiter all --data"
@@ -55,7 +55,7 @@ REMOVALS = [
     ("votes near a leader", 1, E,
      "        return leads_with_lease(c) ||\n               (leader_is_near(c) && c->leader != candidate && !cannot_write(c, c->leader));",
      "        return leads_with_lease(c);", "leader-unheard-for-a-moment"),
-    ("silence at start is not waited for: no promise may stand", 1, "sim/world_machine.c",
+    ("silence at start is not waited for: no promise may stand", 1, "sim/world/machine.c",
      "m->ledger = (struct cluster_promise){.last_answer = machine_clock(w, m)};",
      "m->ledger = (struct cluster_promise){.last_answer = {0}};", "voter-reboots-and-votes-at-once"),
     ("a leader with a lease votes", 2, E,
@@ -122,7 +122,7 @@ REMOVALS = [
     ("the end of a grant is not remembered", 9, S,
      "                instant_max(p->granted_until,\n",
      "                instant_min(p->granted_until,\n", "havend-dies-and-stops-slowly"),
-    ("a lease outlives the quorum: L = D", 9, "src/cluster/timing.c",
+    ("a lease outlives the quorum: L = D", 9, "src/cluster/timing/timing.c",
      "        t.lease = lease_within(dead, t.margin);",
      "        t.lease = dead;", "edge-of-lease"),
     ("a grant names the committed document", 10, S,
@@ -158,7 +158,7 @@ REMOVALS = [
     ("held whatever the document says", 10, T,
      "        return gives(claim_of(c, &c->state.document, g), c->tenure[g].epoch);", "        return true;",
      "taken-and-told-before-it-is-committed"),
-    ("a release of another epoch is one", 11, "src/cluster/reports.c",
+    ("a release of another epoch is one", 11, "src/cluster/groups/reports.c",
      "        return h->state == HOLD_NONE && epoch_compare(h->sealed, epoch) >= 0;",
      "        return h->state == HOLD_NONE;", "vote-lost-with-its-disk"),
     ("a released epoch is revived", 12, T,
@@ -188,7 +188,7 @@ REMOVALS = [
      "        if (a->debt_count != 0 && group->data && !presumed)\n", "        if (false && presumed)\n", "released-data-of-a-split-pair"),
     ("an armed watchdog's time is not waited for", 15, F,
      "            instant_reached(c->now, watchdog_over(c, d->node)))", "            true)", "data-freed-by-the-watchdog"),
-    ("the watchdog of a havend that lacks the group counts", 15, "src/cluster/govern_members.c",
+    ("the watchdog of a havend that lacks the group counts", 15, "src/cluster/consensus/member_state.c",
      "        if (ignores_leftover_data(c, node))", "        if (false)", "watchdog-of-a-havend-without-the-group"),
     ("fencing that failed counts", 15, F,
      "        if (event->yes) {", "        if (true) {", "fencing-that-failed-frees-nothing"),
@@ -207,7 +207,7 @@ REMOVALS = [
     ("a restarted core revives what was being let go", 18, TA,
      "                        tenure_stop(c, (uint8_t)g, \"the stop had begun before haven-core was restarted\");",
      "                        act(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);", "core-killed-while-it-stops"),
-    ("the loop's cached time", 19, "sim/world_machine.c",
+    ("the loop's cached time", 19, "sim/world/machine.c",
      "        instant now = machine_clock(w, m);\n\n        for (uint8_t to = 0; to_mask;",
      "        instant now = instant_add(machine_clock(w, m), span_ms(40));\n\n        for (uint8_t to = 0; to_mask;", "voter-reboots-and-votes-at-once"),
     ("the lease's end is not looked at", 18, T,
@@ -219,11 +219,11 @@ REMOVALS = [
      "        if (missed.us)\n                for", "        if (false)\n                for", "standby-stands-still-and-takes-nothing"),
     ("what is not answered is not repeated", 26, S,
      "        if (timing_asks(&c->timing) && hopes)\n", "        if (!hopes && !p)\n", "cheap-heartbeats-over-one-bad-link"),
-    ("a cluster of an earlier release chooses its times unasked", 26, "src/cluster/find_speed.c",
+    ("a cluster of an earlier release chooses its times unasked", 26, "src/cluster/timing/tuning.c",
      "(!c->settings->pace_unasked || d->paces || d->version.n == 0)", "d", "no-times-and-a-cluster-of-an-earlier-release"),
-    ("times are chosen beside a node that takes no part", 26, "src/cluster/find_speed.c",
+    ("times are chosen beside a node that takes no part", 26, "src/cluster/timing/tuning.c",
      "c->peer[i].wordless.us >= WORDLESS.us", "false", "no-times-and-a-node-of-an-earlier-release"),
-    ("who was silent takes no part in choosing times", 26, "src/cluster/find_speed.c",
+    ("who was silent takes no part in choosing times", 26, "src/cluster/timing/tuning.c",
      "span_min(span_between(p->heard_at_all, c->now), c->timing.heartbeat)", "span_between(p->heard_at_all, c->now)",
      "no-times-and-a-new-cluster"),
     ("the witness votes near a leader", 20, W,
@@ -292,24 +292,24 @@ REMOVALS = [
     ("what a strong arbiter renews counts from when its answer came", 24, M,
      "                c->arbiter.renewed = instant_max(c->arbiter.renewed, event->asked);",
      "                c->arbiter.renewed = c->now;", "etcd-answers-near-the-end-of-the-lease"),
-    ("the key is written whatever stands there by then", 24, "sim/world_etcd.c",
+    ("the key is written whatever stands there by then", 24, "sim/world/etcd_arbiter.c",
      "x->step == STEP_SWAP && x->revision == e->store.key_revision", "x->step == STEP_SWAP", "etcd-both-write"),
-    ("a renewal that is seen in the key restarts nothing", 24, "src/cluster/register.c",
+    ("a renewal that is seen in the key restarts nothing", 24, "src/cluster/arbiter/cas_arbiter.c",
      "there != r->there || renewal != r->renewal)\n                r->renewed = now;", "there != r->there)\n                r->renewed = now;",
      "etcd-lost-after-renewals"),
-    ("a renewal in the key is known by its number alone", 24, "src/cluster/register.c",
+    ("a renewal in the key is known by its number alone", 24, "src/cluster/arbiter/cas_arbiter.c",
      "renewed || r->quiet ? new_renewal(r, q, now) : r->renewal;", "r->renewal + (renewed || r->quiet);",
      "etcd-backup-catches-up"),
-    ("who renews without writing is not woken before a vote", 24, "src/cluster/register.c",
+    ("who renews without writing is not woken before a vote", 24, "src/cluster/arbiter/cas_arbiter.c",
      "w->renewed = r->quiet ? now : r->renewed;", "w->renewed = r->renewed;", "etcd-renews-quietly"),
-    ("a key that is not there votes at once", 6, "src/cluster/register.c",
+    ("a key that is not there votes at once", 6, "src/cluster/arbiter/cas_arbiter.c",
      "        asked.without &= ", "        asked.without |= ", "etcd-loses-state"),
     ("weak healing: the owner from before lets go too", 25, G,
      "        if (a->debt_count && arbiter_kind(c) == CLUSTER_ARBITER_WEAK && heal(c, g, a))\n"
      "                return false;\n", "", "split-heals-owner-from-before-keeps"),
     ("what the file no longer names is forgotten", 5, TA,
      "                        unnamed_keep(c, was);\n", "", "group-stays-out-of-the-file"),
-    ("each loss of a node does not lengthen its wait", "I5", "src/cluster/fitness.c",
+    ("each loss of a node does not lengthen its wait", "I5", "src/cluster/placement/eligibility.c",
      "        if (p->flaps > 1)\n", "        if (false)\n", "comes-and-goes-waits-longer-each-time"),
     ("weak healing, before the healed document is committed", 25, G,
      "                        (void)heal(c, g, a);\n", "                        ;\n", "split-heals-as-a-core-starts"),
@@ -317,18 +317,18 @@ REMOVALS = [
      ["        if (a->debt_count && arbiter_kind(c) == CLUSTER_ARBITER_WEAK && heal(c, g, a))\n"
       "                return false;\n", "                        (void)heal(c, g, a);\n"],
      ["", "                        ;\n"], "split-heals-owner-from-before-keeps"),
-    ("who voted before a weak vote changed that is trusted", 26, "src/cluster/membership.c",
+    ("who voted before a weak vote changed that is trusted", 26, "src/cluster/consensus/membership.c",
      "        if (c->alone.n != 0)\n", "        if (false)\n", "third-node-added-as-a-pair-splits"),
-    ("what those before supported outlasts their vote", 26, "src/cluster/membership.c",
+    ("what those before supported outlasts their vote", 26, "src/cluster/consensus/membership.c",
      ["        d->before = 0;\n        leader_by_new_voters(c);", "        d->voters = after;\n        leader_by_new_voters(c);"],
      ["        d->before = 0;", "        d->voters = after;"], "disk-slow-as-a-third-node-is-added"),
-    ("while voters change, those before do not count", 26, "src/cluster/voters.c",
+    ("while voters change, those before do not count", 26, "src/cluster/consensus/voters.c",
      "d->before ? 2 : 1};", "1};", "cut-off-as-a-third-node-is-added"),
-    ("what waits for those who are off fills the buffer of the living", 32, "sim/world_network.c",
+    ("what waits for those who are off fills the buffer of the living", 32, "sim/world/network.c",
      "return w->unanswered[from][to][link].packets;",
      "uint32_t all = 0;\n        for (uint8_t i = 0; i < WORLD_NODES; i++)\n"
      "                all += w->unanswered[from][i][link].packets;\n        return all;", "seventeen-nodes-and-eight-stay-off"),
-    ("a lower core is heard, and the transport lets it in", 13, [H, "sim/world_network.c"],
+    ("a lower core is heard, and the transport lets it in", 13, [H, "sim/world/network.c"],
      ["        if (order < 0 || (order == 0 && m->seq <= p->heard_seq))\n                return;",
       "        if (age < 0)\n                return IS_REFUSED;\n        if (age > 0)\n                *h = (struct hearing){.of = m->incarnation};\n"],
      ["        if (order == 0 && m->seq <= p->heard_seq)\n                return;",
@@ -347,21 +347,21 @@ REMOVALS = [
      ["        if (!s || !peer_counts(c, from))", ""], "answer-to-a-former-core"),
     ("nobody stands in for the vote of who cannot write", 33, A,
      "                    !(votes && forgoes_vote(c, i)))\n", "                    true)\n", "leader-cannot-write-of-two"),
-    ("who cannot write is outvoted for a lease, too", 33, "src/cluster/voters.c",
+    ("who cannot write is outvoted for a lease, too", 33, "src/cluster/consensus/voters.c",
      "arbiter_stands_in(c, set, c->timing.arbiter_after, false)",
      "arbiter_stands_in(c, set, c->timing.arbiter_after, true)", "one-way-to-who-cannot-write"),
-    ("who cannot write is relieved by one who has not all that it has", 33, "src/cluster/memory.c",
+    ("who cannot write is relieved by one who has not all that it has", 33, "src/cluster/consensus/persistence.c",
      "        return cannot_write(c, node) && version_compare(is->newest, c->saved_version) <= 0 &&\n"
      "               version_compare(is->committed, c->saved_version) <= 0;",
      "        return is && cannot_write(c, node);", "cannot-write-and-the-word-is-lost"),
-    ("a leader that cannot write is relieved before the other's vote is written", 33, "src/cluster/memory.c",
+    ("a leader that cannot write is relieved before the other's vote is written", 33, "src/cluster/consensus/persistence.c",
      "        return c->memory.relieving && c->campaign == BALLOT_VOTE && c->saved_term != c->state.term;",
      "        return false;", "both-cannot-write"),
-    ("a group starts where it cannot be served yet", 34, "src/cluster/fitness.c",
+    ("a group starts where it cannot be served yet", 34, "src/cluster/placement/eligibility.c",
      "                return PLACE_UNABLE;", "                return PLACE_FIT;", "owner-and-switch-on-one-fuse"),
     ("the first with a carrier gets it before its owner can", 34, G,
      "        if (wait_for_able(c, q, p))\n                return;\n", "", "switch-restarts-under-what-runs"),
-    ("a late answer that it has started revives what is stopping", 35, "src/cluster/tenure_event.c",
+    ("a late answer that it has started revives what is stopping", 35, "src/cluster/groups/ownership_event.c",
      "        case CLUSTER_EV_STARTED:\n                return t->hold == HOLD_STARTING && t->freezing.phase == FREEZE_NONE &&\n"
      "                       epoch_equal(t->epoch, event->epoch);",
      "        case CLUSTER_EV_STARTED: return true;", "stopped-while-it-starts"),
@@ -382,18 +382,18 @@ REMOVALS = [
      ["        if (!a || !(a->current & bit(node)))\n                return PLACE_COPY;\n",
       "return \"this node's copy of the data is not in sync\"; /* K3 */"],
      ["        if (!a)\n                return PLACE_COPY;\n", "{}"], COPIES),
-    ("who was away believes its document", "K3", "src/cluster/leader.c",
+    ("who was away believes its document", "K3", "src/cluster/consensus/leader.c",
      "                copies_doubt(c);\n", "                {}\n", "copies-older-one-comes-back-after-a-leave"),
-    ("who knows the newest document is not ahead", "K3", "src/cluster/election.c",
+    ("who knows the newest document is not ahead", "K3", "src/cluster/consensus/election.c",
      "(alone ? TERMS_AHEAD : 1)", "1", "copies-older-one-comes-back-alone"),
     ("what a node missed while it could not write is forgotten", "K3", K,
      "        c->abreast &= !passed_over(c);\n", "", "copies-missed-while-it-could-not-write"),
-    ("a fence arbiter stands in for the living", "K2", "src/cluster/arbiter_fence.c",
+    ("a fence arbiter stands in for the living", "K2", "src/cluster/arbiter/fence_arbiter.c",
      ".stored = absent ? q->newest : (struct version){0}", ".stored = q->newest", "copies-cut-off-as-it-asks"),
     ("a new owner's engine waits for nobody at first", "K4", K,
      "                s.wait = k->own.wait | k->joining;\n",
      "                s.wait = k->leads ? k->own.wait | k->joining : 0;\n", COPIES),
-    ("an engine that has ended keeps its epoch", "K5", "src/cluster/tenure_event.c",
+    ("an engine that has ended keeps its epoch", "K5", "src/cluster/groups/ownership_event.c",
      "        tenure_stop(c, g, why);\n        c->tenure[g].ended = true;\n", "        c->tenure[g].ended = true;\n", "copies-engine-crashes"),
     ("what a core asked for is forgotten with it", "K6", TA,
      "                copies_resume(c, (uint8_t)g, &was->copies);\n", "", "random --copies --arbiter all"),
@@ -450,35 +450,35 @@ REMOVALS = [
     ("migration: the nodes act before they have stored the record", 37, MI,
      "        return version_equal(c->committed.version, c->state.document.version) &&\n"
      "               version_equal(c->saved_version, c->state.document.version);", "        return true;", "migration-late-arrival"),
-    ("a detached node's groups fail over", 39, "src/cluster/maintenance.c",
+    ("a detached node's groups fail over", 39, "src/cluster/groups/maintenance.c",
      "member_is_unmanaged(&d->member[a->owner])", "d->member[a->owner].maintenance.on", "detach"),
-    ("a node detaches before all have saved the mark", 39, "src/cluster/detach.c",
+    ("a node detaches before all have saved the mark", 39, "src/cluster/groups/detach.c",
      " && is_stored_by_all(c)", " && (true || is_stored_by_all(c))", "detach-unsaved"),
-    ("a returning node never needs its lease again", 39, "src/cluster/detach.c",
+    ("a returning node never needs its lease again", 39, "src/cluster/groups/detach.c",
      "c->promise.detached = state == DETACH_EXITING ||", "c->promise.detached |= state == DETACH_EXITING ||", "detach"),
-    ("freeze: the target starts before the source is frozen", 40, "src/cluster/freeze_govern.c",
+    ("freeze: the target starts before the source is frozen", 40, "src/cluster/freeze/handback.c",
      " && hold_on(c, a->from, g).freeze == FREEZE_DONE;", ";", "freeze-three-nodes"),
     ("freeze: a frozen primary drops its replicas", 40, K,
      "if (c->tenure[g].freezing.phase != FREEZE_NONE) {", "if (false) {", "freeze-keeps-replicas"),
-    ("freeze: a group resumes without a lease", 41, "src/cluster/freeze.c",
+    ("freeze: a group resumes without a lease", 41, "src/cluster/freeze/freeze.c",
      "return cluster_has_lease(c, resumed) && ", "return ", "freeze-timeout"),
-    ("freeze: a group resumes on a node that is not the owner", 41, "src/cluster/freeze.c",
+    ("freeze: a group resumes on a node that is not the owner", 41, "src/cluster/freeze/freeze.c",
      "        return is_self(c, a->owner) && a->from == NODE_NONE;", "        return true;", "freeze-three-nodes"),
-    ("freeze: a group is handed back from any later epoch", 42, "src/cluster/freeze_govern.c",
+    ("freeze: a group is handed back from any later epoch", 42, "src/cluster/freeze/handback.c",
      "if (epoch_equal(h->former, ret_former->epoch) && epoch_equal(h->successor, a->epoch))", "if (h)", "freeze-outdated"),
     ("freeze: a successor that serves gives the group up", 42, T, " && !freeze_refuses_handback(c, g, a)", "", "freeze-race"),
-    ("freeze: handbacks are not limited", 42, "src/cluster/freeze_govern.c",
+    ("freeze: handbacks are not limited", 42, "src/cluster/freeze/handback.c",
      "if (h->count == HANDBACKS_MAX)", "if (false)", "freeze-flapping"),
-    ("freeze: a database is handed back after another node was chosen", 42, "src/cluster/freeze_govern.c",
+    ("freeze: a database is handed back after another node was chosen", 42, "src/cluster/freeze/handback.c",
      "if (!is_untouched(a) && (", "if (false && (", None),
-    ("new leader: an earlier term's failover is forgotten", 42, "src/cluster/leader.c",
+    ("new leader: an earlier term's failover is forgotten", 42, "src/cluster/consensus/leader.c",
      ", .handback = freeze_inherited(c, g)", "", "freeze-new-leader"),
-    ("new leader: the frozen owner ignores the reports", 42, "src/cluster/freeze_govern.c",
+    ("new leader: the frozen owner ignores the reports", 42, "src/cluster/freeze/handback.c",
      "&& reports_prove_succession(c, g, a)", "&& false", "freeze-new-leader"),
-    ("new leader: the frozen owner ignores sealed epochs", 42, "src/cluster/freeze_govern.c",
+    ("new leader: the frozen owner ignores sealed epochs", 42, "src/cluster/freeze/handback.c",
      "!instant_before(is->sealed_at, frozen) ||", "", "freeze-new-leader-outdated"),
     ("freeze: the successor's report is not awaited", 42, G, " || freeze_awaits_successor(c, p->lead, p->to)", "", "freeze-switch"),
-    ("freeze: a primary without a successor is restarted", 42, "src/cluster/freeze.c",
+    ("freeze: a primary without a successor is restarted", 42, "src/cluster/freeze/freeze.c",
      "(freeze_allows_handback(c, g) || a->owner == NODE_NONE)", "freeze_allows_handback(c, g)", "freeze-only-primary"),
     ("park: a failback restarts the group", 43, P, "if (!park_is_possible(c, g) || ", "if (true || ", "freeze-failback"),
     ("park: a process with a fencing token is parked", 43, P, " || group->uses_epoch", "", "freeze-failback-token"),
@@ -486,13 +486,13 @@ REMOVALS = [
     ("park: the epoch is not sealed", 43, P, "        tenure_seal(t, t->epoch);\n", "", None),
     ("park: a group stays parked without a failback", 43, P, "if (!why && !park_is_useful(c, g))", "if (false)", "freeze-no-failback"),
     ("park: a group that runs with a frozen one is stopped", 44, P, "if (unit_may_return(c, g))", "if (false)", "freeze-with"),
-    ("freeze: a dependent resumes after its provider has restarted", 44, "src/cluster/freeze.c",
+    ("freeze: a dependent resumes after its provider has restarted", 44, "src/cluster/freeze/freeze.c",
      "return restart_with_frozen_reason(c, g);", "return NULL;", "freeze-dependent-restarts"),
     ("freeze: a frozen group waits for a slow stop", 45, T, "= freeze_releases_early(c, g, a);", "= false;", "freeze-slow-stop"),
-    ("flapping: the failback is not delayed", 46, "src/cluster/fitness.c", " && !flaps(c, g, i)", "", "failback-flapping"),
-    ("flapping: the failback is delayed beside an earlier release", 46, "src/cluster/flapping.c",
+    ("flapping: the failback is not delayed", 46, "src/cluster/placement/eligibility.c", " && !flaps(c, g, i)", "", "failback-flapping"),
+    ("flapping: the failback is delayed beside an earlier release", 46, "src/cluster/placement/flapping.c",
      "freeze_is_supported(c);", "true;", "failback-flapping-earlier-release"),
-    ("new leader: a node that was isolated does not listen first", 47, "src/cluster/election.c",
+    ("new leader: a node that was isolated does not listen first", 47, "src/cluster/consensus/election.c",
      "if (instant_before(c->now, c->listen_until))", "if (false)", "freeze-listens"),
 ]
 

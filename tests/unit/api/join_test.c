@@ -1,9 +1,9 @@
 /* `haven invite` and `haven join` without a net: the word, the exchange with everybody who is none of the
  * two, the parcel, and the node that is written into a file. */
-#include "cli/join_edit.h"
-#include "cli/join_parcel.h"
-#include "cli/join_place.h"
-#include "cli/join_seal.h"
+#include "tools/cli/join/config_edit.h"
+#include "tools/cli/join/bundle.h"
+#include "tools/cli/join/install.h"
+#include "tools/cli/join/crypto.h"
 
 #include "base/text.h"
 

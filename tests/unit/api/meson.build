@@ -27,6 +27,6 @@ test('cli-haven', pytest, args: ['-q', '-p', 'no:cacheprovider', files('haven_te
 test('alert-rules', find_program('sh'),
      args: ['-c', 'command -v promtool >/dev/null || exit 77; exec promtool test rules "$0"', files('alert_rules_test.yml')])
 if microhttpd.found()
-  test('web-replica-health', executable('test-web-replica-health', 'replica_health_test.c', '../../../src/web/health.c',
+  test('web-replica-health', executable('test-web-replica-health', 'replica_health_test.c', '../../../src/tools/web/health.c',
                                         dependencies: [base, jansson, microhttpd, cmocka]))
 endif

@@ -1,5 +1,5 @@
 /* The answers of haven-web to /group/NAME/replica, for the status of this release and of an earlier one. */
-#include "web/health.h"
+#include "tools/web/health.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* rules NODE [groups|mirror|receivers]: prints the firewall's rules of a fixed cluster for `NODE` (an index), for
  * firewall_test.py, with multicast and broadcast links too, or a mirror of the first node. The addresses are those that the test gives its
  * namespaces. */
-#include "cli/firewall.h"
+#include "tools/cli/firewall_rules.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* What is taken for running, where the kernel answers and where it does not. */
-#include "base/running.h"
+#include "base/system/liveness.h"
 
 #include <setjmp.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* The fence arbiter of a pair: when it says yes, and when it has the other powered off. */
-#include "cluster/arbiter_fence.h"
+#include "cluster/arbiter/fence_arbiter.h"
 
-#include "cluster/fence_limit.h"
+#include "cluster/arbiter/fence_limit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 #include "bench.h"
 
 #include "base/text.h"
-#include "cluster/brain.h"
+#include "cluster/cluster_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* How `dead` follows from how late things came. */
-#include "cluster/pace.h"
+#include "cluster/timing/delay_stats.h"
 
-#include "cluster/timing.h"
+#include "cluster/timing/timing.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

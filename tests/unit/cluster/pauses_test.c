@@ -1,5 +1,5 @@
 /* The history of heartbeat gaps and pauses: what counts as repeated, and when it is forgotten. */
-#include "cluster/brain.h"
+#include "cluster/cluster_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

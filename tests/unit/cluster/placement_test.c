@@ -1,5 +1,5 @@
 /* Where a group belongs: a row per situation. */
-#include "cluster/placement.h"
+#include "cluster/placement/placement.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

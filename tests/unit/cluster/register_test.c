@@ -1,5 +1,5 @@
-/* A vote in a key that compares and swaps (cluster/register.h), as one node reads and writes it. */
-#include "cluster/register.h"
+/* A vote in a key that compares and swaps (cluster/arbiter/cas_arbiter.h), as one node reads and writes it. */
+#include "cluster/arbiter/cas_arbiter.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Every duration of the safety argument, against the inequalities of docs/safety.md. */
-#include "cluster/timing.h"
+#include "cluster/timing/timing.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* What a witness answers (cluster/arbiter.h): a row per rule, played in order on one witness. */
-#include "cluster/witness.h"
+/* What a witness answers (cluster/arbiter/arbiter.h): a row per rule, played in order on one witness. */
+#include "cluster/arbiter/witness_vote.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

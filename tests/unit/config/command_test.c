@@ -1,5 +1,5 @@
 /* A command as one text: what words it makes, what is refused, and that words are put together again. */
-#include "config/command.h"
+#include "config/parser/argv.h"
 
 #include "base/text.h"
 

@@ -1,8 +1,8 @@
 /* What a reload would change, in the words of `haven reload`, and what a running cluster refuses to take. */
-#include "config/difference.h"
+#include "config/output/diff.h"
 
 #include "base/text.h"
-#include "config/words.h"
+#include "config/schema/schema.h"
 #include "files.h"
 
 #include <setjmp.h>

@@ -2,9 +2,9 @@
  * right/NAME.conf, and each of docs/examples, is printed as right/NAME.out says, and what is printed is read
  * back to the same. */
 #include "base/text.h"
-#include "config/settings.h"
+#include "config/cluster_settings.h"
 #include "files.h"
-#include "main/ledger.h"
+#include "state/shared_state.h"
 
 #include <assert.h>
 #include <glob.h>

@@ -1,5 +1,5 @@
 /* Times of the week: how they are written, and when they hold. */
-#include "config/period.h"
+#include "config/value/period.h"
 
 #include "base/text.h"
 

@@ -1,8 +1,8 @@
 /* The table of words: slips are recognised, and haven.conf(5) says of every word what the table says. */
-#include "config/words.h"
+#include "config/schema/schema.h"
 
 #include "base/text.h"
-#include "config/difference.h"
+#include "config/output/diff.h"
 #include "files.h"
 
 #include <setjmp.h>

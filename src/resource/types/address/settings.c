@@ -1,9 +1,9 @@
 /* The settings and the descriptor of the resource type `address`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/judge.h"
-#include "config/mac.h"
+#include "config/validate/validate.h"
+#include "config/resource/mac.h"
 #include "config/resource_section.h"
-#include "config/words_bgp.h"
+#include "config/schema/bgp.h"
 
 #include <limits.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* The settings and the descriptor of the resource type `anycast`. See config/resource_type.h. */
 #include "base/text.h"
 #include "config/resource_section.h"
-#include "config/words_bgp.h"
+#include "config/schema/bgp.h"
 
 static const struct word words[] = {
         {"anycast", "bgp", &type_bgp_daemon, .choices = config_bgp_daemons + BGP_BIRD, .required = true,

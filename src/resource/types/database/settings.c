@@ -1,7 +1,7 @@
 /* The settings and the descriptors of the resource types `postgresql` and `mariadb`, which differ only in
  * their default user. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/replicas.h"
+#include "config/resource/replicas.h"
 #include "config/resource_section.h"
 
 #include <string.h>

@@ -1,8 +1,8 @@
 /* The settings and the descriptor of the resource type `director`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/build_inside.h"
-#include "config/command.h"
-#include "config/print_inside.h"
+#include "config/build/build_internal.h"
+#include "config/parser/argv.h"
+#include "config/output/print_internal.h"
 #include "config/resource_section.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The settings and the descriptor of the resource type `gluster`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/judge_gluster.h"
+#include "config/validate/resource/gluster.h"
 #include "config/resource_section.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* The settings and the descriptor of the resource type `mirror`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/command.h"
-#include "config/judge_mirrors.h"
+#include "config/parser/argv.h"
+#include "config/validate/resource/mirror.h"
 #include "config/resource_section.h"
 
 static const char *const mirror_owners[] = {"number", "name", NULL};

@@ -1,6 +1,6 @@
 /* The settings and the descriptor of the resource type `nfs`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/nfs.h"
+#include "config/resource/nfs.h"
 #include "config/resource_section.h"
 
 #include <string.h>

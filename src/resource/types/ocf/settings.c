@@ -1,7 +1,7 @@
 /* The settings and the descriptor of the resource type `ocf`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/ocf.h"
-#include "config/print_inside.h"
+#include "config/resource/ocf.h"
+#include "config/output/print_internal.h"
 #include "config/resource_section.h"
 
 #include <stdlib.h>

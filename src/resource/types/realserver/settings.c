@@ -1,6 +1,6 @@
 /* The settings and the descriptor of the resource type `realserver`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/judge.h"
+#include "config/validate/validate.h"
 #include "config/resource_section.h"
 
 #include <string.h>

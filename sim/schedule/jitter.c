@@ -1,0 +1,58 @@
+/* Implements `haven-sim --jitter`. There are no faults, but the cores are paused according to scheduling
+ * delays that were recorded on real machines (jitter_traces.h). These delays should not move any group. */
+#include "schedule/schedule_internal.h"
+
+#include "schedule/jitter_traces.h"
+
+/* A node's position in the recording. */
+struct late {
+        uint32_t row;
+        int64_t due; /* true time of the next delay */
+};
+
+static void next(const struct jitter *j, struct late *l)
+{
+        l->row = (l->row + 1) % j->count;
+        l->due += j->row[l->row].after_ms * 1000LL;
+}
+
+void schedule_jitter_config(const struct schedule_options *o, struct world_config *c)
+{
+        c->loss = c->late = c->duplicate = c->start_fails = 0;
+        c->delay_max = span_us(400);
+        c->heartbeat = span_ms(100);
+        c->dead = span_ms(500);
+        c->save_max = span_ms(5);
+        c->buffers = true;
+        c->older = 0; /* an older release would not start a group with replicated data */
+        c->pace = o->fixed ? SPAN_ZERO : PACE_ROUND;
+        c->pace_least = span_max(schedule_pace_least(c), PACE_CHEAP);
+}
+
+/* Pauses the cores according to recorded scheduling delays, for `length`. Each node replays the same
+ * recording from a different random position. */
+void schedule_jitter(struct schedule *s, span length)
+{
+        const struct jitter *j = &jitters[s->c.seed % jitter_count];
+        struct late late[WORLD_NODES] = {0};
+        int64_t end = world_now(s->w).us + length.us;
+
+        for (uint8_t i = 0; i < s->c.nodes; i++) {
+                late[i] = (struct late){.row = world_random(s->w, j->count), .due = world_now(s->w).us};
+                next(j, &late[i]);
+        }
+        world_reset_figures(s->w);
+        for (;;) {
+                uint8_t first = 0;
+                for (uint8_t i = 1; i < s->c.nodes; i++)
+                        if (late[i].due < late[first].due)
+                                first = i;
+                if (late[first].due >= end)
+                        break;
+                if (late[first].due > world_now(s->w).us)
+                        world_run(s->w, span_us(late[first].due - world_now(s->w).us));
+                world_pause_core(s->w, first, span_us(j->row[late[first].row].late_us));
+                next(j, &late[first]);
+        }
+        world_run(s->w, span_s(2));
+}

@@ -1,0 +1,55 @@
+/* Random fault schedules. From one seed, a schedule generates a cluster, its network and a sequence of
+ * faults, and checks the invariants (see world/world.h) against the resulting run. main.c runs one schedule per
+ * seed.
+ *
+ * A schedule has these phases:
+ *
+ *  0. With `freeze`, one disturbance hits the healthy cluster, and its cost is checked (outage_bound.c).
+ *  1. Many faults occur together. Throughout, no group may have two owners (I1), no term may have two leaders
+ *     (I3), and no node may send too many messages.
+ *  2. The surviving nodes must recover alone, and then all nodes must recover after a repair (I2).
+ *  3. With every eighth seed, a phase without faults follows, in which no group may move. An owner then loses
+ *     power, and the failover time is measured. The node's return must not disturb any group (I4, I5). */
+#pragma once
+
+#include "world/world.h"
+
+struct schedule_options {
+        int nodes, nodes_most;               /* range of cluster sizes, from which the seed chooses */
+        const struct arbiter_model *arbiter; /* NULL: no arbiter */
+        bool every_arbiter;                  /* the seed chooses the arbiter */
+        bool data;                           /* the groups have exclusive data */
+        bool copies;                         /* group0 has replicated data wherever that is possible */
+        bool replicas;    /* include asynchronous replicas, never-promoted replicas and strict mode */
+        bool dependents;  /* include the settings `restart-with` or `instances` */
+        bool migration;   /* group0 is migrated live frequently */
+        bool detach;      /* operators detach nodes */
+        bool bound_only;  /* with `freeze`: the schedule ends after phase 0 */
+        bool freeze;      /* groups are frozen when the lease ends, and short disturbances are frequent */
+        bool maintenance; /* operators put single groups and nodes in maintenance */
+        bool jitter;      /* no faults, but recorded scheduling delays (jitter_traces.h) */
+        bool fixed;       /* with `jitter`: fixed timing instead of automatic tuning */
+        bool quiet;       /* one hour without faults, to measure the simulator's speed */
+};
+
+struct schedule_result {
+        bool failed;
+        bool violated[VIOLATION_COUNT];
+        char text[320]; /* description of the first violation */
+        uint8_t nodes;
+        const char *arbiter;
+        int64_t virtual_us;
+        uint64_t steps;
+        uint32_t moves;
+        uint32_t takeovers;
+        bool admitted;       /* a split brain occurred that a weak arbiter cannot prevent */
+        int64_t admitted_us; /* duration of the longest such split brain */
+        int64_t takeover_us; /* the measured failover time; -1: not measured */
+        uint32_t said_most;
+        uint32_t needless;   /* with --jitter: changes of holder */
+        int64_t needless_us; /* with --jitter: total time that groups had no holder */
+        int64_t dead_us;     /* the failure timeout in effect at the end */
+};
+
+/* Runs the schedule for `seed`. Writes a detailed trace to `trace`, unless it is NULL. */
+struct schedule_result schedule_run(const struct schedule_options *o, uint64_t seed, FILE *trace);

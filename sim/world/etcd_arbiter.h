@@ -1,0 +1,9 @@
+/* Lets scenarios control the network path to etcd. These functions require a world with arbiter_etcd. */
+#pragma once
+
+#include "world/world.h"
+
+/* Sets an additional delay for each request of the node (`there`) and for each reply (`back`). A lease
+ * renewal takes two requests. */
+void etcd_late(struct world *w, uint8_t node, span there, span back);
+int64_t etcd_revision(const struct world *w); /* the revision of the key */

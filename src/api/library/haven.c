@@ -1,0 +1,453 @@
+/* The implementation of libhaven. It runs in applications, reads the status file that haven-core writes
+ * (status_file.h), and watches that file for changes. It depends only on libc. */
+#include "haven.h"
+
+#include "api/library/lock_client.h"
+#include "api/library/status_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/inotify.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/timerfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SOCKET_DEFAULT "/run/haven/haven.sock"
+#define LOOK_AGAIN_US  500000 /* Retry interval while havend is not running. */
+#define POLL_US        100000 /* Polling interval if no inotify instance or watch is available. */
+#define GRACE_MS       10000
+/* Maximum number of attempts to read a consistent snapshot. Retries are rare, because the file changes only a
+ * few times a minute. */
+#define TRIES 100
+
+struct haven {
+        char path[PATH_MAX];
+        int epoll, timer, notify;
+        int watch;               /* The inotify watch in `notify`, or -1. */
+        int fd;                  /* The status file, or -1. */
+        const struct page *page; /* The mapped status file, or NULL. */
+        size_t size;             /* Size of the mapping. */
+        struct lock *locks;
+        int64_t wake_us; /* Expiry time of `timer`; 0 if it is not set. */
+        /* The state of each group as haven_next() last reported it. */
+        struct page_group told[PAGE_GROUPS_MAX];
+        uint32_t told_count;
+};
+
+/* A consistent snapshot of the status file. */
+struct copy {
+        /* The snapshot is valid: havend is running, or has stopped so recently that the times in the file
+         * have not expired. */
+        bool here;
+        int64_t now_us, until_us, awake_until_us;
+        uint32_t count;
+        struct page_group group[PAGE_GROUPS_MAX];
+};
+
+/* These structures are part of the library's ABI, so their layout must not change. */
+_Static_assert(sizeof(struct haven_role) == 88 && offsetof(struct haven_role, node) == 24, "the ABI");
+_Static_assert(sizeof(struct haven_event) == 120 && offsetof(struct haven_event, role) == 32, "the ABI");
+
+static int64_t now_us(void)
+{
+        struct timespec ts;
+
+        clock_gettime(CLOCK_BOOTTIME, &ts);
+        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+}
+
+static void page_drop(struct haven *h)
+{
+        if (h->watch != -1)
+                inotify_rm_watch(h->notify, h->watch);
+        if (h->page)
+                munmap((void *)h->page, h->size);
+        if (h->fd != -1)
+                close(h->fd);
+        h->page = NULL;
+        h->fd = h->watch = -1;
+}
+
+/* Returns false if the file is from an earlier boot, in which case its times and groups are meaningless. */
+static bool is_of_this_boot(const struct page *p)
+{
+        char boot[sizeof(p->boot)] = {0};
+        int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+        ssize_t n = fd == -1 ? -1 : read(fd, boot, sizeof(boot) - 1);
+
+        if (fd != -1)
+                close(fd);
+        if (n > 0 && boot[n - 1] == '\n')
+                boot[n - 1] = '\0';
+        return n <= 0 || strncmp(boot, p->boot, sizeof(boot)) == 0;
+}
+
+static bool page_is_ours(const struct haven *h)
+{
+        const struct page *p = h->page;
+
+        return p->magic == PAGE_MAGIC && p->group_size >= sizeof(struct page_group) &&
+               p->list_size >= offsetof(struct page_list, group) + (size_t)p->group_size * PAGE_GROUPS_MAX &&
+               h->size >= offsetof(struct page, list) + 2 * (size_t)p->list_size && is_of_this_boot(p);
+}
+
+/* Maps the status file if it exists, unless the current mapping is still valid. */
+static void page_find(struct haven *h)
+{
+        struct stat st;
+
+        if (h->fd != -1 && fstat(h->fd, &st) == 0 && st.st_nlink > 0)
+                return;
+        page_drop(h);
+        h->fd = open(h->path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+        if (h->fd == -1)
+                return;
+        void *map = MAP_FAILED;
+        if (fstat(h->fd, &st) == 0 && S_ISREG(st.st_mode) && (size_t)st.st_size >= sizeof(struct page))
+                map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, h->fd, 0);
+        h->page = map == MAP_FAILED ? NULL : map;
+        h->size = (size_t)st.st_size;
+        if (!h->page || !page_is_ours(h))
+                page_drop(h);
+        else if (h->notify != -1) /* Deleting the file also raises IN_ATTRIB, because its link count drops. */
+                h->watch = inotify_add_watch(h->notify, h->path, IN_ATTRIB | IN_DONT_FOLLOW);
+}
+
+static uint32_t copy_groups(const struct page *p, uint32_t serial, struct page_group *to)
+{
+        const char *list = (const char *)p->list + serial % 2 * (size_t)p->list_size;
+        uint32_t count = ((const struct page_list *)list)->count;
+
+        count = count < PAGE_GROUPS_MAX ? count : PAGE_GROUPS_MAX;
+        for (uint32_t i = 0; i < count; i++)
+                memcpy(&to[i], list + offsetof(struct page_list, group) + (size_t)i * p->group_size,
+                       sizeof(to[i]));
+        return count;
+}
+
+/* Copies the status file into `c`. The file has two lists of groups, and haven-core changes `serial` when it
+ * makes the other list current. The copy is repeated if that happens while it is being made. */
+static void page_read(struct haven *h, struct copy *c)
+{
+        struct page *p = (struct page *)h->page;
+
+        c->here = false;
+        c->count = 0;
+        c->now_us = now_us();
+        for (int i = 0; p && !c->here && i < TRIES; i++) {
+                uint32_t serial = atomic_load(&p->serial);
+                c->count = copy_groups(p, serial, c->group);
+                c->until_us = atomic_load(&p->until_us);
+                c->awake_until_us = atomic_load(&p->awake_until_us);
+                atomic_thread_fence(memory_order_acquire);
+                c->here = serial == atomic_load_explicit(&p->serial, memory_order_relaxed);
+        }
+        if (c->here && c->now_us >= c->until_us && c->now_us >= c->awake_until_us)
+                c->here = false;
+        if (!c->here)
+                c->count = 0;
+        for (uint32_t i = 0; i < c->count; i++)
+                c->group[i].name[HAVEN_NAME_SIZE - 1] = c->group[i].node[HAVEN_NAME_SIZE - 1] = '\0';
+}
+
+/* Returns the time after which the group counts as not running here, whatever state the file shows. */
+static int64_t until(const struct copy *c, const struct page_group *g)
+{
+        return g->everywhere ? c->awake_until_us : c->until_us;
+}
+
+/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by until() has passed. */
+static void settle(struct copy *c)
+{
+        for (uint32_t i = 0; i < c->count; i++)
+                if (c->now_us >= until(c, &c->group[i]))
+                        c->group[i].state = HAVEN_AWAY;
+}
+
+static struct page_group *find(struct page_group *group, uint32_t count, const char *name)
+{
+        for (uint32_t i = 0; i < count; i++)
+                if (strcmp(group[i].name, name) == 0)
+                        return &group[i];
+        return NULL;
+}
+
+static void role_fill(const struct copy *c, const struct page_group *g, struct haven_role *role)
+{
+        *role = (struct haven_role){.state = g->state, .everywhere = g->everywhere, .token = g->token};
+        if (g->state != HAVEN_AWAY)
+                role->until_us = until(c, g);
+        memcpy(role->node, g->node, sizeof(role->node));
+}
+
+int haven_role(struct haven *h, const char *group, struct haven_role *ret_role)
+{
+        struct copy c;
+
+        *ret_role = (struct haven_role){0};
+        page_find(h);
+        page_read(h, &c);
+        settle(&c);
+        const struct page_group *g = find(c.group, c.count, group);
+        if (g)
+                role_fill(&c, g, ret_role);
+        return g ? 0 : c.here ? -ENOENT : -ENOTCONN;
+}
+
+int haven_fd(const struct haven *h)
+{
+        return h->epoll;
+}
+
+static void wake_at(struct haven *h, int64_t us)
+{
+        struct itimerspec when = {.it_value = {.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000}};
+
+        timerfd_settime(h->timer, TFD_TIMER_ABSTIME, &when, NULL);
+        h->wake_us = us;
+}
+
+/* Sets the timer to the next time at which a group's state expires, or at which a retry or poll is due.
+ * inotify reports every change that haven-core makes. The timer is needed because a failure of haven-core
+ * causes no notification: it shows only in that the times in the file expire. */
+static void wait_more(struct haven *h, const struct copy *c)
+{
+        int64_t due = !c->here ? c->now_us + LOOK_AGAIN_US : h->watch == -1 ? c->now_us + POLL_US : 0;
+
+        for (uint32_t i = 0; i < c->count; i++)
+                if (c->group[i].state != HAVEN_AWAY && (due == 0 || until(c, &c->group[i]) < due))
+                        due = until(c, &c->group[i]);
+        for (const struct lock *l = h->locks; l; l = l->next)
+                if (l->fd == -1 && !l->over && !l->refused && (due == 0 || l->retry_us < due))
+                        due = l->retry_us;
+        wake_at(h, due);
+}
+
+static void serve(struct haven *h, struct lock *l)
+{
+        char directory[PATH_MAX];
+
+        memcpy(directory, h->path, sizeof(directory));
+        char *slash = strrchr(directory, '/');
+        if (slash)
+                *slash = '\0';
+        lock_serve(l, slash ? directory : ".", h->epoll, now_us());
+}
+
+static void forget_wakes(struct haven *h)
+{
+        char buffer[1024] __attribute__((aligned(8)));
+        uint64_t ticks;
+
+        while (h->notify != -1 && read(h->notify, buffer, sizeof(buffer)) > 0)
+                continue;
+        (void)!read(h->timer, &ticks, sizeof(ticks));
+        for (struct lock *l = h->locks; l; l = l->next)
+                serve(h, l);
+}
+
+static bool tells_more(const struct page_group *a, const struct page_group *b)
+{
+        return a->state != b->state || a->token != b->token || strcmp(a->node, b->node) != 0;
+}
+
+/* Reports as HAVEN_AWAY a group that has disappeared, because it was removed from the configuration or
+ * because havend has stopped. Returns 1 if there was such a group, otherwise 0. */
+static int tell_gone(struct haven *h, struct copy *c, struct haven_event *e)
+{
+        for (uint32_t i = 0; i < h->told_count; i++) {
+                if (find(c->group, c->count, h->told[i].name))
+                        continue;
+                struct page_group gone = h->told[i];
+                h->told[i] = h->told[--h->told_count];
+                if (gone.state == HAVEN_AWAY)
+                        return tell_gone(h, c, e);
+                memcpy(e->group, gone.name, sizeof(e->group));
+                gone.state = HAVEN_AWAY;
+                gone.node[0] = '\0';
+                role_fill(c, &gone, &e->role);
+                return 1;
+        }
+        return 0;
+}
+
+int haven_next(struct haven *h, struct haven_event *e)
+{
+        static const struct page_group never;
+        struct copy c;
+
+        *e = (struct haven_event){0};
+        /* Clear the pending notifications before reading the file, so that any change after the read causes
+         * another wakeup. */
+        forget_wakes(h);
+        page_find(h);
+        page_read(h, &c);
+        settle(&c);
+        wait_more(h, &c);
+        for (uint32_t i = 0; i < c.count; i++) {
+                struct page_group *told = find(h->told, h->told_count, c.group[i].name);
+                if (c.group[i].name[0] == '@' || !tells_more(told ? told : &never, &c.group[i]))
+                        continue; /* Names with '@' are locks, which haven_lock() reports. */
+                if (!told && h->told_count == PAGE_GROUPS_MAX)
+                        break; /* `told` is full; report the groups that have disappeared first. */
+                *(told ? told : &h->told[h->told_count++]) = c.group[i];
+                memcpy(e->group, c.group[i].name, sizeof(e->group));
+                role_fill(&c, &c.group[i], &e->role);
+                return 1;
+        }
+        return tell_gone(h, &c, e);
+}
+
+static struct lock *find_lock(const struct haven *h, const char *name)
+{
+        for (struct lock *l = h->locks; l; l = l->next)
+                if (strcmp(l->name + 1, name) == 0)
+                        return l;
+        return NULL;
+}
+
+int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct haven_role *ret_role)
+{
+        struct lock *l = find_lock(h, name);
+        struct copy c;
+
+        *ret_role = (struct haven_role){0};
+        if (!l) {
+                l = lock_new(name, grace_ms ? grace_ms : GRACE_MS);
+                if (!l)
+                        return -EINVAL;
+                l->next = h->locks;
+                h->locks = l;
+        }
+        /* Read havend's messages before the status file. havend records a grant in the file before it sends
+         * the token, so any token received here is already in the file. */
+        serve(h, l);
+        page_find(h);
+        page_read(h, &c);
+        settle(&c);
+        const struct page_group *g = find(c.group, c.count, l->name);
+        bool ours = l->token && !l->over && g && g->token == l->token && g->state != HAVEN_AWAY;
+        if (ours)
+                role_fill(&c, g, ret_role);
+        else if (l->token)
+                /* The lock was granted, but the file does not show it as ours. Treat it as lost permanently,
+                 * even if the file shows it again later, because another program may have held the lock in
+                 * between. */
+                l->over = true;
+        else if (!l->refused)
+                ret_role->state = HAVEN_STARTING;
+        if (l->over)
+                serve(h, l);
+        /* While the request is waiting, report the node of the current holder. That is "" if the lock is
+         * being granted to this handle. */
+        if (ret_role->state == HAVEN_STARTING)
+                memcpy(ret_role->node, l->token ? "" : l->node, l->token ? 1 : sizeof(ret_role->node));
+        if (l->fd == -1 && !l->over && !l->refused && (h->wake_us == 0 || l->retry_us < h->wake_us))
+                wake_at(h, l->retry_us);
+        return l->refused ? -EPERM : l->fd == -1 && !l->token ? -ENOTCONN : 0;
+}
+
+void haven_unlock(struct haven *h, const char *name)
+{
+        for (struct lock **at = &h->locks; *at; at = &(*at)->next)
+                if (strcmp((*at)->name + 1, name) == 0) {
+                        struct lock *l = *at;
+                        *at = l->next;
+                        lock_free(l);
+                        return;
+                }
+}
+
+const char *haven_lock_refusal(const struct haven *h, const char *name)
+{
+        const struct lock *l = find_lock(h, name);
+
+        return l ? l->text : "";
+}
+
+int haven_beat(struct haven *h, const char *path)
+{
+        if (utimensat(AT_FDCWD, path, NULL, 0) == 0)
+                return 0;
+        int fd = errno == ENOENT ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644)
+                                 : -1;
+        if (fd == -1)
+                return -errno;
+        close(fd);
+        return 0;
+}
+
+static int find_path(struct haven *h, const char *directory)
+{
+        const char *socket = secure_getenv("HAVEN_SOCKET");
+        int n;
+
+        if (directory) {
+                n = snprintf(h->path, sizeof(h->path), "%s/" PAGE_FILE, directory);
+        } else {
+                socket = socket && *socket ? socket : SOCKET_DEFAULT;
+                const char *slash = strrchr(socket, '/');
+                n = snprintf(h->path, sizeof(h->path), "%.*s" PAGE_FILE,
+                             slash ? (int)(slash - socket) + 1 : 0, socket);
+        }
+        return n < (int)sizeof(h->path) ? 0 : -ENAMETOOLONG;
+}
+
+static int open_descriptors(struct haven *h)
+{
+        struct epoll_event readable = {.events = EPOLLIN};
+
+        h->epoll = epoll_create1(EPOLL_CLOEXEC);
+        h->timer = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
+        h->notify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+        if (h->epoll == -1 || h->timer == -1 ||
+            epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->timer, &readable) == -1 ||
+            (h->notify != -1 && epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->notify, &readable) == -1))
+                return -errno;
+        wake_at(h, 1); /* Make the descriptor readable, so that the initial state is reported. */
+        return 0;
+}
+
+int haven_open(const char *directory, struct haven **ret_haven)
+{
+        struct haven *h = calloc(1, sizeof(*h));
+
+        *ret_haven = NULL;
+        if (!h)
+                return -ENOMEM;
+        h->epoll = h->timer = h->notify = h->watch = h->fd = -1;
+        int error = find_path(h, directory);
+        if (!error)
+                error = open_descriptors(h);
+        if (error) {
+                haven_close(h);
+                return error;
+        }
+        *ret_haven = h;
+        return 0;
+}
+
+void haven_close(struct haven *h)
+{
+        if (!h)
+                return;
+        while (h->locks)
+                haven_unlock(h, h->locks->name + 1);
+        page_drop(h);
+        if (h->notify != -1)
+                close(h->notify);
+        if (h->timer != -1)
+                close(h->timer);
+        if (h->epoll != -1)
+                close(h->epoll);
+        free(h);
+}

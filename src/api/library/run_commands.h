@@ -1,0 +1,13 @@
+/* Definitions that `haven run` and haven-core share. src/daemon/core/group/run_commands.c describes how they cooperate. */
+#pragma once
+
+#include <stdio.h>
+
+#define RUNS_FILE "runs" /* In the run directory. */
+
+/* Writes to `path` the cgroup that contains all commands that run for `group` (a group, or a lock), or "" if
+ * `root` is empty. The suffix "@run" keeps the name distinct from that of the group's own cgroup. */
+static inline void runs_cgroup(const char *root, const char *group, char path[static 1024])
+{
+        snprintf(path, 1024, "%s%s%s%s", root, *root ? "/" : "", *root ? group : "", *root ? "@run" : "");
+}

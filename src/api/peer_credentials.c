@@ -1,0 +1,54 @@
+/* Queries the kernel for the user, groups and login user of a Unix socket's peer. */
+#include "api/peer_credentials.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#ifndef SO_PEERGROUPS
+#define SO_PEERGROUPS 59
+#endif
+
+/* Returns the login user from /proc/PID/loginuid (proc(5)), or (uid_t)-1. The file is in kernel memory, so
+ * reading it does not block. */
+static uid_t login_of(pid_t pid)
+{
+        char path[64];
+        unsigned long uid = (uid_t)-1;
+
+        snprintf(path, sizeof(path), "/proc/%d/loginuid", (int)pid);
+        FILE *file = fopen(path, "re");
+        if (!file)
+                return (uid_t)-1;
+        if (fscanf(file, "%lu", &uid) != 1)
+                uid = (uid_t)-1;
+        fclose(file);
+        return (uid_t)uid;
+}
+
+int peer_of(int fd, struct peer *p)
+{
+        struct ucred who;
+        socklen_t size = sizeof(who), groups = sizeof(p->group) - sizeof(p->group[0]);
+
+        memset(p, 0, sizeof(*p));
+        if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == -1)
+                return -errno;
+        p->pid = who.pid;
+        p->uid = who.uid;
+        p->login = login_of(who.pid);
+        if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, p->group, &groups) == 0)
+                p->group_count = groups / sizeof(p->group[0]);
+        p->group[p->group_count++] = who.gid;
+        return 0;
+}
+
+bool peer_in_group(const struct peer *p, gid_t group)
+{
+        for (size_t i = 0; i < p->group_count; i++)
+                if (p->group[i] == group)
+                        return true;
+        return false;
+}

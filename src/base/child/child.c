@@ -1,0 +1,340 @@
+/* Tracks a child process in the libuv event loop, from its creation (spawn.h, contained.h) to its exit. */
+#include "base/child/child.h"
+
+#include "base/child/spawn.h"
+#include "base/child/contained.h"
+#include "base/child/pre_exec.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#ifndef P_PIDFD
+#define P_PIDFD 3 /* See waitid(2); available since Linux 5.4. */
+#endif
+
+#define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
+
+struct child {
+        struct birth *birth; /* NULL for a contained or adopted process, which does not use `born`. */
+        pid_t pid;           /* 0 until the process exists. */
+        int pidfd;
+        uv_poll_t born, exited;
+        uv_timer_t grace;
+        int handles; /* How many of the three handles above are open; closing the last frees the struct. */
+        int signal;  /* A signal to send as soon as the process exists, or 0. */
+        bool released;
+        child_exit_fn *on_exit; /* NULL after child_forget() or child_release(). */
+        void *user;
+};
+
+/* Returns a copy of the environment array, or NULL if memory runs out. For haven's own programs, adds
+ * HAVEN_RELEASE so that they can detect a version mismatch (version_check.c). */
+static char **make_environment(const struct child_setup *setup)
+{
+        static char release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
+        const char *slash = strrchr(setup->argv[0], '/');
+        size_t n = 0;
+
+        while (setup->environment[n] != NULL)
+                n++;
+        char **environment = calloc(n + 2, sizeof(*environment));
+        if (environment == NULL)
+                return NULL;
+        memcpy(environment, setup->environment, n * sizeof(*environment));
+        if (slash != NULL && strncmp(slash + 1, "haven-", strlen("haven-")) == 0)
+                environment[n] = release;
+        return environment;
+}
+
+/* Resets the OOM score adjustment that the child has inherited. The parent does this on the child's behalf.
+ * Errors are ignored, because an unprivileged haven-core has no OOM protection to pass on. */
+static void make_ordinary(pid_t pid)
+{
+        char path[48];
+        int fd;
+
+        snprintf(path, sizeof(path), "/proc/%d/oom_score_adj", (int)pid);
+        fd = open(path, O_WRONLY | O_CLOEXEC);
+        if (fd == -1)
+                return;
+        if (write(fd, "0", 1) == -1)
+                errno = 0;
+        close(fd);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+        struct child *child = handle->data;
+
+        if (--child->handles > 0)
+                return;
+        if (child->pidfd != -1)
+                close(child->pidfd);
+        if (child->birth)
+                birth_forget(child->birth);
+        free(child);
+}
+
+static void child_close(struct child *child)
+{
+        if (child->birth && !uv_is_closing((uv_handle_t *)&child->born))
+                uv_close((uv_handle_t *)&child->born, on_handle_closed);
+        if (child->pidfd != -1)
+                uv_close((uv_handle_t *)&child->exited, on_handle_closed);
+        uv_close((uv_handle_t *)&child->grace, on_handle_closed);
+}
+
+static void end(struct child *child, int status)
+{
+        child_close(child);
+        if (child->on_exit != NULL)
+                child->on_exit(child->user, status);
+}
+
+static void on_exited(uv_poll_t *handle, int status, int events)
+{
+        struct child *child = handle->data;
+        siginfo_t info = {0};
+        int wait_status;
+        /* The PID of an adopted process can have been reused, so only its pidfd identifies it. */
+        int r = child->birth ? waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG)
+                             : waitid((idtype_t)P_PIDFD, (id_t)child->pidfd, &info, WEXITED | WNOHANG);
+
+        if (r == -1)
+                /* The process was adopted, or other code has reaped it. */
+                wait_status = child->birth ? 0 : CHILD_STATUS_UNKNOWN;
+        else if (info.si_pid == 0)
+                return;
+        else
+                wait_status = info.si_code == CLD_EXITED ? W_EXITCODE(info.si_status, 0) : info.si_status;
+        end(child, child->birth ? wait_status | birth_error(child->birth) << ERROR_SHIFT : wait_status);
+}
+
+static void on_grace_over(uv_timer_t *timer)
+{
+        child_signal(timer->data, SIGKILL);
+}
+
+/* Polls `pidfd` for the exit of the process. Takes ownership of the descriptor, even on failure. */
+static int watch(struct child *child, int pidfd)
+{
+        int error = uv_poll_init(child->grace.loop, &child->exited, pidfd);
+
+        if (error) {
+                close(pidfd);
+                return error;
+        }
+        child->pidfd = pidfd;
+        child->handles++;
+        child->exited.data = child;
+        return uv_poll_start(&child->exited, UV_READABLE, on_exited);
+}
+
+/* Called when the process has been created or its creation has failed. */
+static void on_born(uv_poll_t *handle, int status, int events)
+{
+        struct child *child = handle->data;
+        int pid = birth_pid(child->birth), error = pid < 0 ? pid : 0;
+
+        uv_close((uv_handle_t *)handle, on_handle_closed);
+        if (!error) {
+                child->pid = pid;
+                make_ordinary(pid);
+                if (child->signal)
+                        child_signal(child, child->signal);
+                if (child->released) {
+                        child_close(child);
+                        return;
+                }
+                int pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* Always close-on-exec. */
+                error = pidfd == -1 ? -errno : watch(child, pidfd);
+        }
+        if (!error)
+                return;
+        if (child->pid) { /* The exit of the process cannot be monitored, so kill it. */
+                child_signal(child, SIGKILL);
+                waitpid(child->pid, NULL, WNOHANG);
+        }
+        end(child, W_EXITCODE(ORDINARY_NOT_RUN, 0) | -error << ERROR_SHIFT);
+}
+
+static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *user)
+{
+        struct child *child = malloc(sizeof(*child));
+
+        if (child == NULL)
+                return NULL;
+        *child = (struct child){.pidfd = -1, .handles = 1, .on_exit = on_exit, .user = user};
+        uv_timer_init(loop, &child->grace);
+        child->grace.data = child;
+        return child;
+}
+
+static int spawn_in_thread(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
+{
+        char **environment = make_environment(setup);
+        struct birth *birth = NULL;
+        int error = environment ? birth_begin(setup->argv, environment, fd, count, &birth) : -ENOMEM;
+
+        free(environment);
+        if (error)
+                return error;
+        error = uv_poll_init(setup->loop, &child->born, birth_event(birth));
+        if (error) { /* This is very unlikely, because the descriptor is new. */
+                birth_forget(birth);
+                return error;
+        }
+        child->birth = birth;
+        child->handles++;
+        child->born.data = child;
+        uv_poll_start(&child->born, UV_READABLE, on_born);
+        return 0;
+}
+
+static int spawn_contained(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
+{
+        int pidfd, error = contained_spawn(setup, fd, count, &child->pid, &pidfd);
+
+        if (error || watch(child, pidfd) == 0)
+                return error;
+        child_signal(child, SIGKILL); /* The exit of the process cannot be monitored. */
+        return -ENOMEM;
+}
+
+static int spawn(struct child *child, const struct child_setup *setup)
+{
+        int null = -1, output = setup->output_fd > 0 ? setup->output_fd : STDERR_FILENO;
+        size_t count = setup->second_extra_fd > 0 ? 5 : setup->extra_fd != -1 ? 4 : 3;
+
+        if (setup->stdin_fd == -1 || setup->discard_stdout) {
+                null = open("/dev/null", (setup->discard_stdout ? O_RDWR : O_RDONLY) | O_CLOEXEC);
+                if (null == -1)
+                        return -errno;
+        }
+        const int fd[] = {setup->stdin_fd == -1 ? null : setup->stdin_fd,
+                          setup->discard_stdout ? null : output, output, setup->extra_fd,
+                          setup->second_extra_fd};
+        int error = setup->containment ? spawn_contained(child, setup, fd, count)
+                                       : spawn_in_thread(child, setup, fd, count);
+        if (null != -1)
+                close(null);
+        return error;
+}
+
+int child_start(const struct child_setup *setup, struct child **ret_child)
+{
+        struct child *child = child_new(setup->loop, setup->on_exit, setup->user);
+
+        if (child == NULL)
+                return -ENOMEM;
+        int error = spawn(child, setup);
+        if (error)
+                child_close(child);
+        else
+                *ret_child = child;
+        return error;
+}
+
+int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, void *user,
+                struct child **ret_child)
+{
+        struct child *child = child_new(loop, on_exit, user);
+
+        if (child == NULL) {
+                close(pidfd);
+                return -ENOMEM;
+        }
+        child->pid = pid;
+        if (watch(child, pidfd) != 0) {
+                child_close(child);
+                return -ENOMEM;
+        }
+        *ret_child = child;
+        return 0;
+}
+
+void child_signal(struct child *child, int signal)
+{
+        if (child->pid == 0) { /* on_born() sends the signal once the process exists. */
+                child->signal = signal;
+                return;
+        }
+        /* Signal the child's process group, or only the child if that group does not exist yet. The signal
+         * cannot reach an unrelated process, because the child has not been reaped and its PID therefore
+         * cannot have been reused. */
+        if (kill(-child->pid, signal) == -1)
+                (void)kill(child->pid, signal);
+}
+
+int child_signal_process(struct child *child, int signal)
+{
+        if (child->pid == 0) {
+                child->signal = signal;
+                return 0;
+        }
+        return syscall(SYS_pidfd_send_signal, child->pidfd, signal, NULL, 0) == -1 ? -errno : 0;
+}
+
+void child_forget(struct child *child, uint64_t grace_ms)
+{
+        child->on_exit = NULL;
+        if (grace_ms == 0)
+                child_signal(child, SIGKILL);
+        else
+                uv_timer_start(&child->grace, on_grace_over, grace_ms, 0);
+}
+
+void child_release(struct child *child)
+{
+        child->on_exit = NULL;
+        if (child->pid == 0)
+                child->released = true;
+        else
+                child_close(child);
+}
+
+int child_status_error(int status)
+{
+        return status >> ERROR_SHIFT;
+}
+
+const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT])
+{
+        if (child_status_error(status))
+                snprintf(text, CHILD_STATUS_TEXT, "cannot execute: %s", strerror(child_status_error(status)));
+        else if (WIFSIGNALED(status))
+                snprintf(text, CHILD_STATUS_TEXT, "killed by signal %d (%s)", WTERMSIG(status),
+                         strsignal(WTERMSIG(status)));
+        else
+                snprintf(text, CHILD_STATUS_TEXT, "exit status %d", WEXITSTATUS(status));
+        return text;
+}
+
+const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT])
+{
+        int signal_number = 0;
+
+        if (WIFSIGNALED(status))
+                signal_number = WTERMSIG(status);
+        else if (WEXITSTATUS(status) > 128 && sigabbrev_np(WEXITSTATUS(status) - 128))
+                signal_number = WEXITSTATUS(status) - 128;
+        if (signal_number)
+                snprintf(text, CHILD_STATUS_TEXT, "was killed by SIG%s (%d)", sigabbrev_np(signal_number),
+                         signal_number);
+        else
+                snprintf(text, CHILD_STATUS_TEXT, "exited with status %d", WEXITSTATUS(status));
+        return text;
+}
+
+int child_pid(const struct child *child)
+{
+        return child->pid;
+}

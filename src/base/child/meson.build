@@ -1,0 +1,12 @@
+child_lib = static_library('child', 'account.c', 'worker.c', 'spawn.c', 'child.c', 'contained.c', 'pre_exec.c', 'supervised.c', dependencies: [base, uv], include_directories: inc, c_args: release)
+child = declare_dependency(link_with: child_lib, dependencies: [base, uv], include_directories: inc)
+
+# For programs that wait for their children. It does not need libuv.
+child_blocking_lib = static_library('child_blocking', 'connect.c', 'run.c', dependencies: base, include_directories: inc, c_args: release)
+child_blocking = declare_dependency(link_with: child_blocking_lib, dependencies: base, include_directories: inc)
+
+# In those of havend's programs that read what strangers say.
+sandbox_lib = static_library('sandbox', 'sandbox.c', include_directories: inc)
+
+# In every program that havend starts.
+helper_lib = static_library('helper', 'version_check.c', c_args: release)

@@ -1,0 +1,41 @@
+/* Resets the scheduling, signals and descriptors of a new process before it executes a program. */
+#include "base/child/pre_exec.h"
+
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+void ordinary_become(bool signals_blocked)
+{
+        struct sched_param ordinary = {0};
+        sigset_t none;
+
+        setsid();
+        sched_setscheduler(0, SCHED_OTHER, &ordinary);
+        setpriority(PRIO_PROCESS, 0, 0);
+        for (int s = 1; s < NSIG; s++)
+                signal(s, SIG_DFL);
+        sigemptyset(&none);
+        if (!signals_blocked)
+                sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+bool ordinary_descriptors(const int *fd, size_t count)
+{
+        int high[ORDINARY_DESCRIPTORS];
+
+        /* Duplicate the descriptors to high numbers first, so that dup2() cannot overwrite one that is still
+         * needed. */
+        for (size_t i = 0; i < count; i++)
+                high[i] = fcntl(fd[i], F_DUPFD, 64);
+        for (size_t i = 0; i < count; i++)
+                if (high[i] == -1 || dup2(high[i], (int)i) == -1)
+                        return false;
+        if (syscall(SYS_close_range, (unsigned)count, ~0U, 0) == -1)
+                for (int other = (int)count; other < 4096; other++)
+                        close(other);
+        return true;
+}

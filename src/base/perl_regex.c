@@ -1,0 +1,86 @@
+/* Compiles and matches Perl-compatible regular expressions with PCRE2, within fixed resource limits. */
+#include "base/perl_regex.h"
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+/* The maximum number of matching steps (PCRE2's match limit). The limit is enough to search a web page of one
+ * megabyte, but stops excessive backtracking after some tens of milliseconds. */
+#define STEPS_MAX  2000000
+#define MEMORY_MAX 65536 /* The maximum heap memory for one match, in KiB. */
+
+/* Returns the compiled PCRE2 pattern of `p`. `struct perl` is never defined: a `struct perl *` is PCRE2's own
+ * pointer, cast to an opaque type. */
+static pcre2_code *code_of(const struct perl *p)
+{
+        return (pcre2_code *)(void *)p;
+}
+
+bool perl_is(const char *expect)
+{
+        return strncmp(expect, PERL_MARK, strlen(PERL_MARK)) == 0;
+}
+
+static bool goes_by_bytes(const char *expect)
+{
+        return strncmp(expect, PERL_MARK_BYTES, strlen(PERL_MARK_BYTES)) == 0;
+}
+
+const char *perl_text(const char *expect)
+{
+        return goes_by_bytes(expect) ? expect + strlen(PERL_MARK_BYTES)
+               : perl_is(expect)     ? expect + strlen(PERL_MARK)
+                                     : expect;
+}
+
+struct perl *perl_new(const char *expect, char *why, size_t why_size)
+{
+        pcre2_compile_context *context = pcre2_compile_context_create(NULL);
+        PCRE2_UCHAR text[160] = "";
+        size_t at;
+        int error;
+
+        assert(perl_is(expect));
+        if (!context) {
+                snprintf(why, why_size, "out of memory");
+                return NULL;
+        }
+        pcre2_set_newline(context, PCRE2_NEWLINE_LF);
+        /* With these options, invalid UTF-8 in the subject matches nothing, but the rest of the subject is
+         * still searched. */
+        const uint32_t letters = PCRE2_UTF | PCRE2_UCP | PCRE2_MATCH_INVALID_UTF;
+        pcre2_code *code =
+                pcre2_compile((PCRE2_SPTR)perl_text(expect), PCRE2_ZERO_TERMINATED,
+                              goes_by_bytes(expect) ? PCRE2_NEVER_UTF : letters, &error, &at, context);
+        pcre2_compile_context_free(context);
+        if (!code) {
+                pcre2_get_error_message(error, text, sizeof(text));
+                snprintf(why, why_size, "%s, at character %zu", (const char *)text, at + 1);
+        }
+        return (struct perl *)(void *)code;
+}
+
+void perl_free(struct perl *p)
+{
+        pcre2_code_free(code_of(p));
+}
+
+bool perl_matches(const struct perl *p, const char *bytes, size_t n)
+{
+        pcre2_match_context *context = pcre2_match_context_create(NULL);
+        pcre2_match_data *found = pcre2_match_data_create(1, NULL);
+        int r = PCRE2_ERROR_NOMEMORY;
+
+        if (context && found) {
+                pcre2_set_match_limit(context, STEPS_MAX);
+                pcre2_set_heap_limit(context, MEMORY_MAX);
+                r = pcre2_match(code_of(p), (PCRE2_SPTR)bytes, n, 0, 0, found, context);
+        }
+        pcre2_match_data_free(found);
+        pcre2_match_context_free(context);
+        return r >= 0;
+}

@@ -1,0 +1,171 @@
+/* Merges, sorts and encodes lists of problems. */
+#include "base/problem/list.h"
+
+#include "base/bytes.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES = 2 };
+
+void problem_list_free(struct problem_list *list)
+{
+        free(list->item);
+        *list = (struct problem_list){0};
+}
+
+static int insert(struct problem_list *list, size_t at, const struct problem *p)
+{
+        if (list->count == list->capacity) {
+                size_t capacity = list->capacity ? 2 * list->capacity : 4;
+                struct problem *grown = reallocarray(list->item, capacity, sizeof(*grown));
+                if (!grown)
+                        return -ENOMEM;
+                list->item = grown;
+                list->capacity = capacity;
+        }
+        memmove(&list->item[at + 1], &list->item[at], (list->count - at) * sizeof(*p));
+        list->item[at] = *p;
+        list->count++;
+        return 0;
+}
+
+int problem_list_append(struct problem_list *list, const struct problem *p)
+{
+        return insert(list, list->count, p);
+}
+
+struct problem *problem_list_find(const struct problem_list *list, const struct problem *p)
+{
+        for (size_t i = 0; i < list->count; i++)
+                if (problem_compare(&list->item[i], p) == 0)
+                        return &list->item[i];
+        return NULL;
+}
+
+/* Returns the index of the first item that does not sort before `p`. */
+static size_t lower_bound(const struct problem_list *list, const struct problem *p)
+{
+        size_t low = 0, high = list->count;
+
+        while (low < high) {
+                size_t middle = low + (high - low) / 2;
+                if (problem_compare(&list->item[middle], p) < 0)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low;
+}
+
+static void combine(struct problem *known, const struct problem *other, const char *reporter)
+{
+        struct problem before = *known;
+
+        if (other->confirmed != known->confirmed ? other->confirmed : strcmp(other->node, reporter) == 0)
+                *known = *other;
+        known->since_us = before.since_us < other->since_us ? before.since_us : other->since_us;
+        if (before.confirmed != other->confirmed)
+                return;
+        known->severity = before.severity > other->severity ? before.severity : other->severity;
+        known->disqualifies = before.disqualifies || other->disqualifies;
+}
+
+int problem_list_merge(struct problem_list *cluster, const struct problem_list *report, const char *reporter)
+{
+        for (size_t i = 0; i < report->count; i++) {
+                const struct problem *p = &report->item[i];
+                size_t at = lower_bound(cluster, p);
+                if (at < cluster->count && problem_compare(&cluster->item[at], p) == 0)
+                        combine(&cluster->item[at], p, reporter);
+                else if (insert(cluster, at, p) < 0)
+                        return -ENOMEM;
+        }
+        return 0;
+}
+
+static int compare_rank(const void *left, const void *right)
+{
+        const struct problem *a = left, *b = right;
+
+        if (a->confirmed != b->confirmed)
+                return a->confirmed ? -1 : 1;
+        if (a->severity != b->severity)
+                return a->severity > b->severity ? -1 : 1;
+        if (a->since_us != b->since_us)
+                return a->since_us < b->since_us ? -1 : 1;
+        return problem_compare(a, b);
+}
+
+void problem_list_rank(struct problem_list *list)
+{
+        if (list->count > 1)
+                qsort(list->item, list->count, sizeof(*list->item), compare_rank);
+}
+
+int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n)
+{
+        size_t size = list->count * (sizeof(struct problem) + 2) + 1;
+        uint8_t *bytes = malloc(size);
+        struct writer w;
+
+        if (!bytes)
+                return -ENOMEM;
+        writer_init(&w, bytes, size);
+        for (size_t i = 0; i < list->count; i++) {
+                const struct problem *p = &list->item[i];
+                uint8_t *part = part_begin(&w);
+                put_u8(&w, (uint8_t)p->severity);
+                put_u8(&w, (p->confirmed ? FLAG_CONFIRMED : 0) | (p->disqualifies ? FLAG_DISQUALIFIES : 0));
+                put_u64(&w, (uint64_t)p->since_us);
+                put_text(&w, p->code);
+                put_text(&w, p->group);
+                put_text(&w, p->object);
+                put_text(&w, p->node);
+                put_text(&w, p->cause);
+                put_text(&w, p->remedy);
+                part_end(&w, part);
+        }
+        assert(!w.failed);
+        *ret_bytes = bytes;
+        *ret_n = (size_t)(w.at - bytes);
+        return 0;
+}
+
+/* Decodes one problem. Any bytes after the known members come from a later release, and are ignored. */
+static bool decode_problem(struct reader *r, struct problem *p)
+{
+        uint8_t severity = get_u8(r), flags = get_u8(r);
+
+        *p = (struct problem){.severity = severity < SEVERITY_SERVICE_DOWN ? severity : SEVERITY_SERVICE_DOWN,
+                              .confirmed = flags & FLAG_CONFIRMED,
+                              .disqualifies = flags & FLAG_DISQUALIFIES,
+                              .since_us = (int64_t)(get_u64(r) & INT64_MAX)};
+        get_text(r, p->code, sizeof(p->code));
+        get_text(r, p->group, sizeof(p->group));
+        get_text(r, p->object, sizeof(p->object));
+        get_text(r, p->node, sizeof(p->node));
+        get_text(r, p->cause, sizeof(p->cause));
+        get_text(r, p->remedy, sizeof(p->remedy));
+        return !r->failed;
+}
+
+int problem_list_decode(struct problem_list *list, const uint8_t *bytes, size_t n)
+{
+        struct reader r, part;
+        struct problem p;
+        int error = 0;
+
+        list->count = 0;
+        reader_init(&r, bytes, n);
+        while (!error && reader_left(&r) > 0) {
+                get_part(&r, &part);
+                bool valid = !r.failed && list->count < PROBLEM_REPORT_MAX && decode_problem(&part, &p);
+                error = valid ? problem_list_append(list, &p) : -EBADMSG;
+        }
+        if (error)
+                problem_list_free(list);
+        return error;
+}

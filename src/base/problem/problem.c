@@ -1,0 +1,79 @@
+/* Compares problems, and formats their severities, subjects and remedies. */
+#include "base/problem/problem.h"
+
+#include "base/text.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+static const char *const severity_names[] = {[SEVERITY_WARNING] = "warning",
+                                             [SEVERITY_REDUNDANCY_LOST] = "redundancy-lost",
+                                             [SEVERITY_SERVICE_DOWN] = "service-down"};
+
+const char *problem_severity_name(enum problem_severity severity)
+{
+        return severity_names[severity];
+}
+
+enum problem_severity problem_severity_of(const char *name)
+{
+        for (size_t i = 0; i < COUNT(severity_names); i++)
+                if (strcmp(name, severity_names[i]) == 0)
+                        return (enum problem_severity)i;
+        return SEVERITY_SERVICE_DOWN;
+}
+
+int problem_compare(const struct problem *a, const struct problem *b)
+{
+        int order = strcmp(a->group, b->group);
+
+        if (order == 0)
+                order = strcmp(a->object, b->object);
+        if (order == 0)
+                order = strcmp(a->node, b->node);
+        return order == 0 ? strcmp(a->code, b->code) : order;
+}
+
+void problem_set_remedy(struct problem *p, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(p->remedy, sizeof(p->remedy), format, args);
+        va_end(args);
+        text_cut(p->remedy);
+        text_clean(p->remedy);
+}
+
+/* Returns whether the object is "TYPE NAME". */
+static bool object_is(const struct problem *p, const char *type, const char *name)
+{
+        size_t n = strlen(type);
+
+        return strncmp(p->object, type, n) == 0 && p->object[n] == ' ' &&
+               strcmp(p->object + n + 1, name) == 0;
+}
+
+const char *problem_place(const struct problem *p, char text[static PROBLEM_PLACE_SIZE])
+{
+        const char *group = object_is(p, "group", p->group) ? "" : p->group;
+        const char *node = object_is(p, "node", p->node) ? "" : p->node;
+
+        /* The node of an arbiter problem is the node that observes it, so say "as seen by" and not "on". */
+        if (strncmp(p->object, "arbiter ", strlen("arbiter ")) == 0) {
+                text_format(text, PROBLEM_PLACE_SIZE, "%s arbiter%s%s", p->object + strlen("arbiter "),
+                            node[0] ? " as seen by " : "", node);
+                return text;
+        }
+        /* The node of a failed fence device is the one to be fenced, not the one that has the fault. */
+        if (node[0] && strncmp(p->object, "fence ", strlen("fence ")) == 0 &&
+            strncmp(p->code, "fence-", strlen("fence-")) == 0) {
+                text_format(text, PROBLEM_PLACE_SIZE, "%s (used to fence %s)", p->object, node);
+                return text;
+        }
+        const char *link =
+                strncmp(p->object, "ping-target ", strlen("ping-target ")) == 0 ? " as seen by " : " on ";
+        text_format(text, PROBLEM_PLACE_SIZE, "%s%s%s%s%s", p->object, group[0] ? " of group " : "", group,
+                    node[0] ? link : "", node);
+        return text;
+}

@@ -1,0 +1,102 @@
+/* Decides when a readiness check runs, and when its result is reported as a problem. */
+#include "base/problem/readiness.h"
+
+#include "base/text.h"
+
+#include <stdarg.h>
+
+#define FAILURES_TO_CONFIRM 2
+#define CONFIRM_AFTER       span_s(2)
+#define DEFAULT_RETRY       span_s(5)
+#define OVERDUE_AFTER       span_s(10) /* If a result is this late, the previous one no longer counts. */
+#define UNKNOWN_AFTER       span_s(30) /* If a result is this late, its absence is a confirmed problem. */
+
+static const struct problem_type readiness_unknown = {
+        .code = "readiness-unknown",
+        .severity = SEVERITY_WARNING,
+        .unknown = true,
+        .remedy = "look for a hung disk, device or program on that node",
+};
+
+static span pause_of(const struct readiness *c)
+{
+        if (c->failures == 0)
+                return c->interval;
+        if (c->failures < FAILURES_TO_CONFIRM)
+                return CONFIRM_AFTER;
+        return c->retry.us ? c->retry : DEFAULT_RETRY;
+}
+
+bool readiness_due(struct readiness *c, const struct problem_sink *to)
+{
+        if (c->running || (c->has_result && c->recheck == to->recheck &&
+                           !instant_reached(to->now, instant_add(c->answered, pause_of(c)))))
+                return false;
+        c->running = true;
+        c->started = to->now;
+        c->recheck = to->recheck;
+        return true;
+}
+
+static void record(struct readiness *c, instant now, unsigned failures)
+{
+        c->running = false;
+        c->has_result = true;
+        c->answered = now;
+        c->failures = failures;
+}
+
+void readiness_passed(struct readiness *c, instant now)
+{
+        record(c, now, 0);
+}
+
+void readiness_failed(struct readiness *c, instant now, const struct problem_type *type, const char *format,
+                      ...)
+{
+        bool slow = c->running && c->conclusive.us &&
+                    instant_reached(now, instant_add(c->started, c->conclusive));
+        va_list args;
+
+        record(c, now, slow || c->failures >= FAILURES_TO_CONFIRM ? FAILURES_TO_CONFIRM : c->failures + 1);
+        c->type = type;
+        va_start(args, format);
+        vsnprintf(c->cause, sizeof(c->cause), format, args);
+        va_end(args);
+        text_cut(c->cause);
+}
+
+void readiness_reset(struct readiness *c)
+{
+        *c = (struct readiness){.what = c->what,
+                                .interval = c->interval,
+                                .retry = c->retry,
+                                .conclusive = c->conclusive,
+                                .usual = c->usual};
+}
+
+struct problem *readiness_report(const struct readiness *c, const struct problem_sink *to)
+{
+        /* If the caller skips a probe that is due, the result ages as if the probe were hanging. */
+        instant expected = c->running      ? instant_add(c->started, c->usual)
+                           : c->has_result ? instant_add(c->answered, pause_of(c))
+                                           : to->now;
+        bool hangs = instant_reached(to->now, instant_add(expected, UNKNOWN_AFTER));
+
+        if (c->failures > 0 && (c->failures >= FAILURES_TO_CONFIRM || !hangs)) {
+                struct problem *p = problem_raise(to, c->type, "%s", c->cause);
+                p->confirmed &= c->failures >= FAILURES_TO_CONFIRM;
+                return p;
+        }
+        if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER))) {
+                struct problem *p = problem_raise(
+                        to, &readiness_unknown, "the self-test of %s has %s", c->what,
+                        hangs ? "returned no result for more than 30 s" : "not returned a result yet");
+                p->confirmed = hangs;
+                if (!hangs)
+                        problem_set_remedy(
+                                p,
+                                "no action is needed yet; haven waits 30 s for the result before it reports a problem");
+        }
+        return NULL;
+}

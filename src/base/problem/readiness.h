@@ -1,0 +1,45 @@
+/* The schedule and the latest result of one periodic readiness check.
+ *
+ * A readiness check tests something that a failover needs. The module that owns the check does the following
+ * in every collection of problems:
+ *
+ *         if (readiness_due(&check, to))
+ *                 start the probe, which later calls readiness_passed() or readiness_failed();
+ *         readiness_report(&check, to);
+ *
+ * A failure is confirmed by a second probe. A check without a recent result is reported as unknown.
+ *
+ * Choose the timing so that a fault is listed within 60 s. In the worst case, a whole `interval` passes
+ * first. After that, either one probe hangs, or two probes each fail after just under `conclusive`. */
+#pragma once
+
+#include "base/problem/problem.h"
+
+/* The state of one check. The owner initializes the first five members, and leaves the others zero. */
+struct readiness {
+        const char *what; /* the subject, for messages: "the fence device" */
+        span interval;    /* time between probes that pass */
+        span retry;       /* time between probes after a confirmed failure; zero means 5 s */
+        /* A probe that fails after running this long needs no confirmation. Zero disables this. */
+        span conclusive;
+        span usual; /* How long a probe normally takes. A result counts as late only after this time. */
+
+        bool running, has_result;
+        instant started, answered;
+        uint32_t recheck;
+        unsigned failures; /* consecutive failures */
+        const struct problem_type *type;
+        char cause[PROBLEM_TEXT_SIZE];
+};
+
+/* Returns whether a probe must start. If so, the check counts as running until it has a result or
+ * readiness_reset() is called. */
+bool readiness_due(struct readiness *c, const struct problem_sink *to);
+void readiness_passed(struct readiness *c, instant now);
+void readiness_failed(struct readiness *c, instant now, const struct problem_type *type, const char *format,
+                      ...) __attribute__((format(printf, 4, 5)));
+/* Discards the result and the running probe, because the subject has changed or is no longer checked. */
+void readiness_reset(struct readiness *c);
+/* Raises a problem if the check has failed or has no recent result. Returns the problem if the check has
+ * failed, and otherwise NULL. */
+struct problem *readiness_report(const struct readiness *c, const struct problem_sink *to);

@@ -1,0 +1,152 @@
+/* Parses /proc/PID/mountinfo into a table, and finds mounts by mount point or device. */
+#include "base/system/mount_table.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define PIECE 65536
+
+static char *read_text(const char *path, int *ret_error)
+{
+        char *text = NULL;
+        size_t used = 0, size = 0;
+        ssize_t n;
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        *ret_error = fd == -1 ? -errno : 0;
+        while (!*ret_error) {
+                if (used + PIECE + 1 > size) {
+                        size = 2 * size + PIECE + 1;
+                        text = realloc(text, size);
+                        if (!text)
+                                abort();
+                }
+                n = read(fd, text + used, size - used - 1);
+                if (n == -1 && errno != EINTR)
+                        *ret_error = -errno;
+                if (n == 0)
+                        break;
+                used += n > 0 ? (size_t)n : 0;
+        }
+        if (fd != -1)
+                close(fd);
+        if (*ret_error) {
+                free(text);
+                return NULL;
+        }
+        text[used] = '\0';
+        return text;
+}
+
+/* Decodes octal escapes such as \040 in place. The kernel uses them for spaces, tabs, newlines and
+ * backslashes. */
+static char *unescape(char *text)
+{
+        char *to = text;
+
+        for (const char *from = text; *from; to++)
+                if (from[0] == '\\' && from[1] >= '0' && from[1] <= '3' && from[2] && from[3]) {
+                        *to = (char)((from[1] - '0') * 64 + (from[2] - '0') * 8 + (from[3] - '0'));
+                        from += 4;
+                } else {
+                        *to = *from++;
+                }
+        *to = '\0';
+        return text;
+}
+
+/* Parses one line of mountinfo, for example:
+ *   36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue */
+static bool read_line(char *line, struct mount_entry *e)
+{
+        char *word[6], *rest = line, *after;
+        unsigned major, minor;
+
+        for (int i = 0; i < 6; i++)
+                if (!(word[i] = strsep(&rest, " ")))
+                        return false;
+        after = rest && rest[0] == '-' && rest[1] == ' ' ? rest : rest ? strstr(rest, " - ") : NULL;
+        if (!after || sscanf(word[2], "%u:%u", &major, &minor) != 2)
+                return false;
+        after += after == rest ? 2 : 3;
+        char *type = strsep(&after, " "), *source = strsep(&after, " "), *super = strsep(&after, " ");
+        *e = (struct mount_entry){.id = atoi(word[0]),
+                                  .parent = atoi(word[1]),
+                                  .device = makedev(major, minor),
+                                  .point = unescape(word[4]),
+                                  .options = word[5],
+                                  .type = type,
+                                  .source = source ? unescape(source) : "",
+                                  .super = super ? super : ""};
+        return true;
+}
+
+int mount_table_read(const char *path, struct mount_table *ret_table)
+{
+        struct mount_table t = {0};
+        size_t lines = 1;
+        int error;
+        char *rest, *line;
+
+        t.text = read_text(path, &error);
+        if (!t.text)
+                return error;
+        for (const char *c = t.text; *c; c++)
+                lines += *c == '\n';
+        t.entry = calloc(lines, sizeof(*t.entry));
+        if (!t.entry)
+                abort();
+        rest = t.text;
+        while ((line = strsep(&rest, "\n")))
+                t.count += line[0] && read_line(line, &t.entry[t.count]);
+        *ret_table = t;
+        return 0;
+}
+
+void mount_table_free(struct mount_table *t)
+{
+        free(t->entry);
+        free(t->text);
+        *t = (struct mount_table){0};
+}
+
+bool mount_is_of(const struct mount_entry *e, dev_t device)
+{
+        struct stat st;
+
+        if (e->device == device)
+                return true;
+        return major(e->device) == 0 && strncmp(e->source, "/dev/", 5) == 0 && stat(e->source, &st) == 0 &&
+               S_ISBLK(st.st_mode) && st.st_rdev == device;
+}
+
+const struct mount_entry *mount_at(const struct mount_table *t, const char *point)
+{
+        for (size_t i = t->count; i > 0; i--)
+                if (strcmp(t->entry[i - 1].point, point) == 0)
+                        return &t->entry[i - 1];
+        return NULL;
+}
+
+const struct mount_entry *mount_of(const struct mount_table *t, dev_t device)
+{
+        for (size_t i = t->count; i > 0; i--)
+                if (mount_is_of(&t->entry[i - 1], device))
+                        return &t->entry[i - 1];
+        return NULL;
+}
+
+bool mount_path_is_in(const char *path, const char *point)
+{
+        size_t n = strlen(point);
+
+        while (n > 0 && point[n - 1] == '/')
+                n--;
+        return strncmp(path, point, n) == 0 && (path[n] == '/' || path[n] == '\0');
+}

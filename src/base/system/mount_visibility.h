@@ -1,0 +1,13 @@
+/* Finds mounts that hide each other. The kernel keeps listing a mount after another one has been mounted on
+ * or above its mount point, although its path then leads to the other file system. */
+#pragma once
+
+#include "base/system/mount_table.h"
+
+/* Returns the mount that hides `e`, or NULL if the mount point of `e` leads to `e`. */
+const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e);
+/* Returns the mount that is visible at exactly this path, or NULL. */
+const struct mount_entry *cover_visible_at(const struct mount_table *t, const char *path);
+/* Returns a visible mount below `directory`, which mounting on the directory would hide, or NULL. Kernel
+ * interfaces that hold no data, such as rpc_pipefs, do not count. */
+const struct mount_entry *cover_visible_below(const struct mount_table *t, const char *directory);

@@ -1,0 +1,149 @@
+/* Decides when the arbiter (the quorum tiebreaker of a cluster with an even number of nodes) is needed, and
+ * handles weak arbiters.
+ *
+ * The arbiter's vote is requested only while a voter is missing, and for `dead` after that voter has returned
+ * (rule 20). A failure of the arbiter alone therefore has no effect. A weak arbiter (ping, none) never
+ * outvotes a node whose heartbeats arrive: its vote counts only if exactly half of the nodes remain and all
+ * others are silent. A strong arbiter is a voter in its own right; see strong_arbiter.c. */
+#include "cluster/cluster_internal.h"
+#include "cluster/freeze/freeze.h"
+
+/* Returns whether the node has been silent for at least `silence`. Time during which this node was paused
+ * does not count, because it could not have received heartbeats then. */
+static bool silent_for(const struct cluster *c, uint8_t node, span silence)
+{
+        const struct peer *p = &c->peer[node];
+
+        /* A running peer that has no vote, or a peer that has left, counts as silent at once. A peer with a
+         * different membership does not, as long as its messages arrive. Otherwise two different
+         * configuration files could lead to two owners. */
+        if (p->heard.us && (p->is.invalid_voter || p->is.left))
+                return true; /* The peer has no vote, so the arbiter cannot outvote it. */
+        return span_between(p->silent_from, c->now).us >= silence.us;
+}
+
+bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool votes)
+{
+        uint8_t present = (set & 1ULL << c->settings->self) != 0, size = (uint8_t)__builtin_popcountll(set);
+
+        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK || size % 2 || c->arbiter_granted.us == 0)
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (!is_self(c, i) && set & 1ULL << i && !silent_for(c, i, silence) &&
+                    !(votes && forgoes_vote(c, i)))
+                        present++;
+        if (present * 2 > size)
+                return false;
+        /* A node that starts alone waits for the others, because its own network may be slow to come up. */
+        return c->ever_heard || !c->first_core ||
+               instant_reached(c->now, instant_add(c->started, c->settings->start_wait));
+}
+
+/* Returns whether a voter is missing, so that the nodes alone cannot renew the leader's lease, win an
+ * election or commit a version. */
+static bool arbiter_needed(const struct cluster *c)
+{
+        const struct timing *t = &c->timing;
+        /* A voter counts as missing after it has been silent for `silence`. A candidate uses the election
+         * timeout, because its former leader has already been silent for that long. If the candidate waited
+         * longer, the leases of the owners would expire. */
+        span silence = c->role == ROLE_CANDIDATE ? t->election : t->arbiter_after;
+        uint64_t present = 1ULL << c->settings->self;
+
+        /* A strong arbiter favors a leader whose lease it has just renewed. The leader therefore asks early,
+         * so that its renewal arrives before another node's vote request. */
+        if (arbiter_is_strong(c) && c->role == ROLE_LEADER)
+                silence = span_min(span_us(t->heartbeat.us * 3 / 2),
+                                   span_add(t->heartbeat, span_us(t->again.us * 3 / 2)));
+
+        if (c->role == ROLE_FOLLOWER)
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (!is_self(c, i) && peer_counts(c, i) && peer_heard_within(c, i, silence) &&
+                    !cannot_write(c, i))
+                        present |= 1ULL << i;
+        return !votes_suffice(c, present, false);
+}
+
+void arbiter_watch(struct cluster *c)
+{
+        if (arbiter_kind(c) == CLUSTER_ARBITER_ABSENT)
+                return;
+        if (arbiter_needed(c))
+                c->arbiter_needed_until = instant_add(c->now, c->timing.dead);
+        if (instant_reached(c->now, c->arbiter_needed_until)) {
+                c->arbiter_granted = INSTANT_LONG_AGO;
+                return;
+        }
+        if (arbiter_is_strong(c) || !instant_reached(c->now, c->arbiter_due))
+                return;
+        c->arbiter_due = instant_add(c->now, c->timing.again);
+        c->todo->question.ask = ARBITER_RENEW;
+}
+
+/* Returns the age of a weak arbiter's vote, from which a new leader computes how long it must wait before a
+ * failover (rule 1). The age is the shortest time for which any other voter has been silent. Until that voter
+ * fell silent, it may have been the leader, supported by its own weak arbiter. */
+static span weak_age(const struct cluster *c)
+{
+        span age = SPAN_FOREVER;
+
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (!is_self(c, i) && is_voter(c, i))
+                        age = span_min(age, span_between(c->peer[i].silent_from, c->now));
+        return age;
+}
+
+void arbiter_rests(struct cluster *c, instant asked)
+{
+        c->arbiter_due = instant_max(c->arbiter_due, instant_add(asked, c->timing.apart));
+}
+
+void arbiter_listen(struct cluster *c)
+{
+        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK || !freeze_is_supported(c))
+                return;
+        c->listen_until = instant_add(c->now, c->timing.election);
+        c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.apart));
+}
+
+bool arbiter_may_be_split(const struct cluster *c)
+{
+        for (uint8_t i = 0; arbiter_kind(c) == CLUSTER_ARBITER_WEAK && i < c->settings->node_count; i++)
+                if (is_voter(c, i) && !peer_present(c, i))
+                        return true;
+        return false;
+}
+
+/* A node whose network has just returned can reach its ping targets before the next heartbeat of its peer
+ * arrives. An election at that moment would depose a working leader, so the node listens first (rule 47). */
+static void listen_after_isolation(struct cluster *c)
+{
+        bool heard_since = weak_age(c).us < span_between(c->arbiter_denied, c->now).us;
+
+        if (c->arbiter_refused && !heard_since && !cluster_has_lease(c, c->now))
+                arbiter_listen(c);
+}
+
+void arbiter_answered(struct cluster *c, const struct cluster_event *event)
+{
+        if (arbiter_is_strong(c)) {
+                arbiter_strong_answered(c, event);
+                return;
+        }
+        if (event->yes) {
+                arbiter_rests(c, event->asked);
+                c->arbiter_granted = instant_max(c->arbiter_granted, event->asked);
+                c->arbiter_age = weak_age(c);
+                listen_after_isolation(c);
+        } else {
+                c->arbiter_denied = c->now;
+        }
+        if (event->yes == c->arbiter_refused)
+                note(c, NOTE_QUORUM, event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
+                     "%s%s%s",
+                     event->yes ? "the arbiter (quorum tiebreaker) votes for this node"
+                                : "the arbiter (quorum tiebreaker) does not vote for this node",
+                     event->text ? ": " : "", event->text ? event->text : "");
+        c->arbiter_refused = !event->yes;
+}

@@ -1,0 +1,84 @@
+/* An arbiter whose state is one key in a store with compare-and-swap, such as etcd (docs/rules.md, rule
+ * 24).
+ *
+ * The store has no clock and makes no decisions. Each node reads the key, and itself applies the rules of a
+ * witness (witness_vote.h) to the value. It writes the result on the condition that the key still has the revision
+ * that it read, which means that no other node has voted or renewed in between. A node measures the age of a
+ * renewal on its own clock, from when it first saw that renewal, so it never overestimates the age.
+ *
+ * etcd keeps every value until its history is compacted, so constant renewals would fill it while a node is
+ * offline. After many renewals in a row, the leader therefore moves the value to a second key, called the
+ * quiet key. From then on, the leader renews its lease by reading the value and finding it unchanged. As a
+ * result, a store that is full and rejects writes does not end such a lease.
+ *
+ * Other nodes cannot see these reads. A candidate therefore first moves the value back to the first key,
+ * which the code calls waking the holder, and then watches the value. A leader that is still running resumes
+ * writing. If no write follows, the last renewal was before the move.
+ *
+ * An older release (22ef7ed) knows only the first key. If that key is missing, that release concludes that
+ * the arbiter has lost its state and cannot vote. If both keys exist, the first one counts, because it was
+ * written by a leader that had a lease without the arbiter.
+ *
+ * These functions have no side effects. Only one exchange with the store may be in progress at a time:
+ *
+ *     read -> register_observed() -> register_judge() -> swap -> register_swapped(), answer
+ *                                                 not swapped: register_observed(), judge again
+ *                                                 refused:     register_unwritten() */
+#pragma once
+
+#include "cluster/arbiter/witness_vote.h"
+
+#define REGISTER_BYTES_MAX (64 + DOCUMENT_BYTES_MAX)
+
+struct register_arbiter {
+        bool there, seen;
+        int64_t revision;   /* of the key; 0: the key does not exist */
+        instant first_seen; /* when this node first saw the present values of `there` and `kept.voter` */
+        struct witness_kept kept;
+        uint32_t renewed_of;
+        uint64_t renewal; /* a value that is unique to each renewal; 0: none */
+        instant renewed;  /* when this node first saw `renewal` */
+        bool quiet;       /* the value is in the quiet key, so the leader renews its lease by reading */
+        instant woken;    /* when this node last moved the value out of the quiet key */
+        /* Set by the caller: the number of consecutive renewals after which the leader moves the value to the
+         * quiet key; 0: never. */
+        uint32_t quiet_after;
+        uint32_t in_a_row;
+        uint64_t ours;     /* this node's last `renewal` */
+        instant confirmed; /* time of the last request that wrote `ours` or found it unchanged */
+        struct witness witness;
+        struct { /* the values that the swap in progress writes */
+                uint32_t renewed_of;
+                uint64_t renewal;
+                bool quiet;
+                bool ours;     /* the swap renews this node's lease */
+                instant asked; /* time of that request */
+        } next;
+};
+
+/* Records the result of a read that has just completed. `revision` is 0 if neither key exists, and `quiet`
+ * means that only the quiet key exists. Returns false if the value is not in haven's format; register_judge()
+ * must then not be called. */
+bool register_observed(struct register_arbiter *r, instant now, int64_t revision, bool quiet,
+                       const uint8_t *bytes, size_t n);
+
+enum register_verdict {
+        REGISTER_ANSWER, /* the answer may be used at once, and nothing has to be written */
+        /* The answer is valid only after `bytes` have been written to the first key, by a compare-and-swap
+         * against r->revision. */
+        REGISTER_SWAP,
+        /* As REGISTER_SWAP, but `bytes` go to the quiet key. Either swap also deletes the other key. */
+        REGISTER_SWAP_QUIET
+};
+/* Decides a request that was made at `asked_at`, based on the last observed value. The answer points into
+ * `r`. `bytes` must have room for REGISTER_BYTES_MAX bytes. */
+enum register_verdict register_judge(struct register_arbiter *r, instant now, instant asked_at,
+                                     const struct witness_question *q, struct witness_answer *ret_answer,
+                                     uint8_t *bytes, size_t *ret_n);
+/* Records that the swap has succeeded, and that the key now has this revision. */
+void register_swapped(struct register_arbiter *r, instant now, int64_t revision);
+/* Handles a swap that the store has rejected, or whose outcome is unknown. Returns true if the preceding read
+ * has renewed the lease anyway. `answer`, which came from register_judge(), is then updated to name the
+ * version that the store still has. */
+bool register_unwritten(struct register_arbiter *r, instant now, instant asked_at,
+                        const struct witness_question *q, struct witness_answer *answer);

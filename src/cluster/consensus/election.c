@@ -1,0 +1,350 @@
+/* Leader election: terms, candidacies and votes (docs/rules.md, rules 1-8). The protocol follows Raft, with
+ * pre-votes (sections 5.2 and 9.6).
+ *
+ * A leader is elected quickly, but waits before it takes groups from silent nodes. A voter refuses to vote
+ * only within the election timeout (E) after a message from its leader. Each vote states how long ago the
+ * voter last acknowledged a leader. The new leader takes no group from a silent node until every lease that
+ * these acknowledgments could support has expired. */
+#include "cluster/cluster_internal.h"
+
+#include <assert.h>
+
+/* By how much a node raises the term if it has the newest replicated state and holds an election without its
+ * peer. next_term() explains why. */
+#define TERMS_AHEAD 16
+
+/* Returns whether another node is the leader and was heard within the election timeout. */
+static bool leader_is_near(const struct cluster *c)
+{
+        return c->leader != NODE_NONE && !is_self(c, c->leader) &&
+               span_between(c->leader_heard, c->now).us < c->timing.election.us;
+}
+
+static span own_age(const struct cluster *c)
+{
+        return span_max(SPAN_ZERO, span_between(c->promise.last_answer, c->now));
+}
+
+static void set_role(struct cluster *c, enum role role)
+{
+        c->role = role;
+        c->changed = true;
+}
+
+static void campaign_stop(struct cluster *c)
+{
+        c->campaign = BALLOT_NONE;
+        c->prevoted = c->voted = false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                c->peer[i].prevoted = c->peer[i].voted = false;
+        c->arbiter.prevoted = c->arbiter.voted = false;
+}
+
+/* Schedules the next candidacy. Candidates are staggered by node index, so that the first one usually wins.
+ * The stagger grows with each failed attempt, and starts over after four. */
+static void campaign_schedule(struct cluster *c, instant from)
+{
+        const struct timing *t = &c->timing;
+        span rank = span_times(t->stagger, c->settings->self * (1 + c->tries % 4));
+
+        c->campaign_due = instant_add(from, span_add(t->election, rank));
+}
+
+void step_down(struct cluster *c, const char *why)
+{
+        if (c->role == ROLE_LEADER) {
+                /* Votes report when this node last supported a leader. A leader supports itself and grants
+                 * leases until it steps down, so record the present time (rule 2). */
+                c->promise.last_answer = c->now;
+                note(c, NOTE_LEADER, CODE_LEADER_STEPPED_DOWN, node_name(c, c->settings->self),
+                     "stepped down as cluster leader (election %u): %s", c->state.term, why);
+        }
+        campaign_stop(c);
+        c->lead_lease_end = INSTANT_LONG_AGO;
+        if (is_self(c, c->leader))
+                c->leader = NODE_NONE;
+        set_role(c, ROLE_FOLLOWER);
+        campaign_schedule(c, c->now);
+}
+
+void term_raise(struct cluster *c, uint32_t term)
+{
+        if (c->role != ROLE_FOLLOWER)
+                step_down(c, "another node has started a new leader election");
+        assert(term > c->state.term); /* rule 4 */
+        c->state.term = term;
+        c->state.voted_for = NODE_NONE;
+        c->leader = NODE_NONE;
+        c->resigned = false;
+        save(c);
+}
+
+/* Steps down and starts a new election at once. A leader does this when it cannot renew its lease in the
+ * current term, so that it gets a higher term before the existing leases expire. */
+void stand_again(struct cluster *c, const char *why)
+{
+        if (c->role != ROLE_LEADER)
+                return;
+        step_down(c, why);
+        c->campaign_due = c->now;
+}
+
+/* Resumes a term that the previous haven-core had reached but not saved to disk (rule 5). That haven-core
+ * sent no vote in the term, because a vote is sent only when it is on disk. It may, however, have sealed
+ * epochs of that term. If this node returned to an older term, every new epoch of the older term would rank
+ * below the sealed ones, and this node would refuse to start it. */
+void election_resume_term(struct cluster *c, uint32_t term)
+{
+        if (c->valid && term > c->state.term)
+                term_raise(c, term);
+}
+
+/* Returns whether the candidate's replicated state is at least as new as this node's (rule 7). If it is
+ * older, send.c sees this from the candidate's `newest`, and sends it the newer version. */
+static bool candidate_is_current(const struct cluster *c, const struct message *m)
+{
+        return version_compare(m->newest, c->state.document.version) >= 0;
+}
+
+/* Returns whether an active leader keeps this node from voting (rules 1 and 2). A request from the leader
+ * itself is allowed, because it means that the leader has resigned or that its haven-core has restarted. A
+ * follower may also vote against a leader that cannot write its state (rule 33). */
+static bool leader_forbids(const struct cluster *c, uint8_t candidate)
+{
+        return leads_with_lease(c) ||
+               (leader_is_near(c) && c->leader != candidate && !cannot_write(c, c->leader));
+}
+
+/* Repeats a granted vote or pre-vote at once, if the timing enables retransmission. The candidate has
+ * repeated its request, so the reply was lost, and it must arrive before the leases of the owners expire.
+ * Only followers do this, because their messages do not trigger further replies. */
+static void say_yes_again(struct cluster *c, uint8_t from)
+{
+        c->peer[from].speak |= timing_asks(&c->timing) && c->role == ROLE_FOLLOWER;
+}
+
+/* Answers a pre-vote request. Every message of a candidate contains the request. The reply is sent at once if
+ * it has changed, and otherwise with each heartbeat. Two candidates that answered every request at once would
+ * answer each other forever. */
+static void judge_prevote(struct cluster *c, uint8_t from, const struct message *m)
+{
+        struct peer *p = &c->peer[from];
+        bool given = c->valid && !c->memory.error && m->ballot.term > c->state.term &&
+                     candidate_is_current(c, m) && !leader_forbids(c, from);
+
+        p->speak |= given != p->prevote_given || m->ballot.term != p->prevote_term;
+        if (given)
+                say_yes_again(c, from);
+        p->prevote_term = m->ballot.term;
+        p->prevote_given = given;
+}
+
+static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
+{
+        if (m->ballot.term == c->saved_term && c->saved_vote == from)
+                say_yes_again(c, from);
+        if (!c->valid || m->ballot.term != c->state.term || c->state.voted_for != NODE_NONE)
+                return;
+        if (!candidate_is_current(c, m)) {
+                c->peer[from].speak |= instant_reached(c->now, c->peer[from].document_due);
+                return;
+        }
+        if (leader_forbids(c, from) || c->role == ROLE_LEADER)
+                return;
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, from), "received this node's vote in leader election %u",
+             m->ballot.term);
+        assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote per term */
+        c->state.voted_for = from;
+        if (c->role == ROLE_CANDIDATE)
+                step_down(c, "this node voted for another candidate");
+        campaign_schedule(c, c->now);
+        save(c); /* The vote is sent only when it is on disk. */
+}
+
+void raise_take_after_left(struct cluster *c, span left)
+{
+        c->take_after = instant_max(
+                c->take_after, instant_add(c->now, span_us(left.us + left.us * 2 * DRIFT_PERCENT / 100)));
+}
+
+void raise_take_after(struct cluster *c, span age)
+{
+        raise_take_after_left(c, span_max(SPAN_ZERO, span_sub(c->timing.dead, age)));
+}
+
+static void count_reply(struct cluster *c, uint8_t from, const struct message *m)
+{
+        struct peer *p = &c->peer[from];
+
+        if (!m->ballot.granted || m->ballot.kind != c->campaign || !peer_counts(c, from))
+                return;
+        if (c->campaign == BALLOT_PREVOTE && m->ballot.term == c->state.term + 1)
+                p->prevoted = true;
+        if (c->campaign == BALLOT_VOTE && m->ballot.term == c->state.term && !p->voted) {
+                p->voted = true;
+                raise_take_after(c, m->ballot.age);
+        }
+}
+
+void election_heard(struct cluster *c, uint8_t from, const struct message *m)
+{
+        if (from == c->leader && (m->resigned || m->left)) {
+                note(c, NOTE_LEADER, CODE_LEADER_RESIGNED, node_name(c, from),
+                     "resigned as cluster leader (election %u); the remaining nodes elect a new leader",
+                     m->term);
+                c->leader = NODE_NONE;
+                c->campaign_due = instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
+        }
+        /* A pre-vote is repeated with each heartbeat. If it outlasted the return of the leader, the candidate
+         * could use it to depose that leader at any later time. */
+        if (c->peer[from].prevote_given && leader_forbids(c, from))
+                c->peer[from].prevote_given = false;
+        if (m->ballot.kind == BALLOT_NONE)
+                return;
+        if (m->ballot.reply)
+                count_reply(c, from, m);
+        else if (m->invalid_voter)
+                return;
+        else if (m->ballot.kind == BALLOT_PREVOTE)
+                judge_prevote(c, from, m);
+        else
+                judge_vote(c, from, m);
+}
+
+static void campaign_begin(struct cluster *c)
+{
+        const struct timing *t = &c->timing;
+
+        campaign_stop(c);
+        c->resigned = false;
+        c->campaign = BALLOT_PREVOTE;
+        c->campaign_began = c->now;
+        c->campaign_end = instant_add(c->now, span_times(t->apart, 3));
+        c->leader = NODE_NONE;
+        c->prevoted = true;
+        c->arbiter_due = c->now;
+        set_role(c, ROLE_CANDIDATE);
+        arbiter_watch(c);
+}
+
+/* Returns the peers that have granted their vote (`real`) or their pre-vote to this node. */
+static uint64_t nodes_for_us(const struct cluster *c, bool real)
+{
+        uint64_t nodes = 0;
+
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (!is_self(c, i) && (real ? c->peer[i].voted : c->peer[i].prevoted))
+                        nodes |= 1ULL << i;
+        return nodes;
+}
+
+static bool peers_elect(const struct cluster *c, bool real)
+{
+        return votes_suffice(c, nodes_for_us(c, real) | 1ULL << c->settings->self, false);
+}
+
+/* Returns the term for this node's candidacy, which is normally the next one (K3).
+ *
+ * The fence arbiter stores no replicated state, so it may also elect a node that returns alone with an
+ * outdated version. When the two nodes reconnect, the version with the higher term is kept. A node that knows
+ * that it has the newest version, and continues without its peer, therefore skips several terms, so that its
+ * version wins. */
+static uint32_t next_term(const struct cluster *c)
+{
+        bool alone = c->settings->arbiter_forgets && c->abreast && !peers_elect(c, false);
+
+        return c->state.term + (alone ? TERMS_AHEAD : 1);
+}
+
+static void campaign_for_real(struct cluster *c)
+{
+        c->state.term = next_term(c);
+        c->campaign = BALLOT_VOTE;
+        c->campaign_end = instant_add(c->now, span_times(c->timing.apart, 3));
+        c->state.voted_for = c->settings->self;
+        c->take_after = INSTANT_LONG_AGO;
+        c->changed = true;
+        save(c);
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, c->settings->self),
+             "starting leader election %u with this node as the candidate, because a majority of the nodes is ready to vote for it",
+             c->state.term);
+}
+
+static bool quorum(struct cluster *c, bool own, bool real)
+{
+        uint64_t nodes = nodes_for_us(c, real) | (own ? 1ULL << c->settings->self : 0);
+        bool arbiter = real ? c->arbiter.voted : c->arbiter.prevoted;
+
+        /* A node without a replicated state takes the voters from its configuration file, and other nodes may
+         * have different files. A strong arbiter's vote therefore does not count in the first election of a
+         * cluster, which needs a majority of the nodes (rule 20). */
+        if (votes_suffice(c, nodes, arbiter && c->state.document.voters != 0))
+                return true;
+        if (instant_before(c->now, c->listen_until))
+                return false;
+        return !instant_before(c->arbiter_granted, c->campaign_began) &&
+               votes_suffice_with_weak(c, nodes, c->timing.election);
+}
+
+static void campaign_count(struct cluster *c)
+{
+        if (c->campaign == BALLOT_PREVOTE && quorum(c, c->prevoted, false))
+                campaign_for_real(c);
+        if (c->campaign != BALLOT_VOTE)
+                return;
+        if (c->saved_term == c->state.term && c->saved_vote == c->settings->self)
+                c->voted = true;
+        if (!c->voted || !arranged(c) || !quorum(c, true, true))
+                return;
+        raise_take_after(c, own_age(c));
+        c->alone_elected = arbiter_kind(c) == CLUSTER_ARBITER_WEAK && !peers_elect(c, true);
+        c->abreast |= !c->settings->arbiter_forgets || peers_elect(c, true);
+        if (c->arbiter_granted.us != 0 && !instant_before(c->arbiter_granted, c->campaign_began))
+                raise_take_after(c, c->arbiter_age);
+        campaign_stop(c);
+        c->tries = 0;
+        set_role(c, ROLE_LEADER);
+        leader_begin(c);
+}
+
+/* Returns when the candidacy is abandoned. An arbiter that is slower than the nodes gets additional time if
+ * its vote would complete the quorum. */
+static instant campaign_over(const struct cluster *c)
+{
+        bool real = c->campaign == BALLOT_VOTE;
+        span more = span_sub(arbiter_dead(c), c->timing.dead);
+
+        if (more.us == 0 || c->arbiter.silent_told ||
+            !votes_suffice(c, nodes_for_us(c, real) | 1ULL << c->settings->self, true))
+                return c->campaign_end;
+        return instant_add(c->campaign_end, more);
+}
+
+instant election_due(const struct cluster *c)
+{
+        if (c->role == ROLE_FOLLOWER)
+                return c->valid && !c->leaving && !c->memory.error && is_voter(c, c->settings->self) &&
+                                       arranged(c)
+                               ? instant_min(c->campaign_due, relieve_due(c))
+                               : INSTANT_NEVER;
+        return c->role == ROLE_CANDIDATE ? campaign_over(c) : INSTANT_NEVER;
+}
+
+void election_settle(struct cluster *c)
+{
+        if (c->role == ROLE_FOLLOWER) {
+                if (leader_is_near(c))
+                        campaign_schedule(c, c->leader_heard);
+                if (!instant_reached(c->now, election_due(c)))
+                        return;
+                relieve_begin(c);
+                campaign_begin(c);
+        }
+        if (c->role != ROLE_CANDIDATE)
+                return;
+        campaign_count(c);
+        if (c->role == ROLE_CANDIDATE && instant_reached(c->now, campaign_over(c))) {
+                c->tries++;
+                step_down(c, "no quorum");
+        }
+}

@@ -1,0 +1,101 @@
+/* Keeps a frozen group on this node after its epoch has ended (park.h; docs/rules.md, rule 43). */
+#include "cluster/freeze/park.h"
+
+#include "cluster/freeze/freeze.h"
+#include "cluster/groups/policies.h"
+#include "cluster/groups/ownership.h"
+
+#include <assert.h>
+
+bool park_is_possible(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
+                const struct cluster_group *group = &c->settings->group[__builtin_ctzll(unit)];
+                if (!group->freeze_timeout.us || group->uses_epoch || group->copies || group->mirrors)
+                        return false;
+        }
+        return true;
+}
+
+/* Returns the group's placement as it will be when this node has recovered and has been stable long enough. */
+static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
+{
+        struct placement_query q;
+        struct placement p[CLUSTER_GROUPS_MAX];
+        uint8_t self = c->settings->self;
+
+        placement_ask(c, &q);
+        q.penalty[self] = 0;
+        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
+                int member = __builtin_ctzll(unit);
+                if (q.place[member][self] == PLACE_UNABLE || q.place[member][self] == PLACE_UNFIT)
+                        q.place[member][self] = PLACE_FIT;
+                q.settled[member] |= 1ULL << self;
+        }
+        placement_compute(&q, p);
+        return p[g];
+}
+
+/* Returns whether the leader may still cancel the failover of the groups that run with `g` (rule 44). */
+static bool unit_may_return(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t others = freeze_unit(c, g) & ~(1ULL << g); others; others &= others - 1)
+                if (c->tenure[__builtin_ctzll(others)].freezing.phase != FREEZE_NONE)
+                        return true;
+        return false;
+}
+
+bool park_is_useful(const struct cluster *c, uint8_t g)
+{
+        if (!park_is_possible(c, g) || !freeze_is_supported(c))
+                return false;
+        if (unit_may_return(c, g))
+                return true;
+        struct placement p = place_after_recovery(c, g);
+        const struct cluster_group *lead = &c->settings->group[p.lead];
+        if (!is_self(c, p.to))
+                return false;
+        if (p.why == PLACEMENT_FAILBACK)
+                return lead->failback_after.us < c->settings->group[g].freeze_timeout.us;
+        const struct assignment *a = assigned(c, g);
+        return lead->failback != FAILBACK_NEVER || p.unit != 1ULL << g || (a && is_self(c, a->owner));
+}
+
+void park_begin(struct cluster *c, uint8_t g)
+{
+        struct tenure *t = &c->tenure[g];
+
+        assert(t->freezing.phase == FREEZE_DONE && park_is_possible(c, g));
+        tenure_seal(t, t->epoch);
+        t->released = true;
+        t->freezing.parked = t->epoch;
+        tenure_set_hold(c, g, HOLD_STOPPING);
+        note(c, NOTE_GROUP_STOPPED, CODE_GROUP_FROZEN, name_of(c, g),
+             "released by %s; the services stay frozen there, so that they need no restart when the group moves back",
+             node_name(c, c->settings->self));
+}
+
+void park_stop(struct cluster *c, uint8_t g, const char *why)
+{
+        /* From HOLD_WARM, tenure_stop() keeps reporting the group as released. */
+        tenure_set_hold(c, g, HOLD_WARM);
+        tenure_stop(c, g, why);
+}
+
+void park_settle(struct cluster *c, uint8_t g)
+{
+        const char *why = freeze_end_reason(c, g);
+
+        if (!why && !park_is_useful(c, g))
+                why = "the group is not going to move back to this node";
+        if (why)
+                park_stop(c, g, why);
+}
+
+void park_resume(struct cluster *c, uint8_t g)
+{
+        struct tenure *t = &c->tenure[g];
+
+        restart_with_continues(c, g, t->freezing.parked, t->epoch);
+        t->freezing.resuming = true;
+}

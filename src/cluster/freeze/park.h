@@ -1,0 +1,30 @@
+/* A parked group is a frozen group whose epoch has ended (docs/rules.md, rule 43). The node keeps the frozen
+ * processes because it expects to get the group back, for example by a failback. The start under the new epoch
+ * then only resumes the processes.
+ *
+ * A parked group is in the state HOLD_STOPPING with `released` set, like a group whose stop has removed
+ * everything exclusive. It is in the state HOLD_WARM once the leader has assigned it to this node again. The
+ * other nodes therefore see an ordinary release and an ordinary switchover. These functions are for use in
+ * src/cluster only. */
+#pragma once
+
+#include "cluster/cluster_internal.h"
+
+/* Returns whether the report is about a parked group. */
+static inline bool park_is_reported(const struct hold *h)
+{
+        return h->freeze == FREEZE_DONE && h->state < HOLD_STARTING;
+}
+
+/* Returns whether the settings let the group, and all groups that run with it, resume under a later epoch. */
+bool park_is_possible(const struct cluster *c, uint8_t g);
+/* Returns whether this node should park the frozen group instead of stopping it. */
+bool park_is_useful(const struct cluster *c, uint8_t g);
+/* Ends the epoch of a group in FREEZE_DONE, but keeps its processes. */
+void park_begin(struct cluster *c, uint8_t g);
+/* Stops the parked group if it can no longer be resumed, or if this node no longer expects to get it back. */
+void park_settle(struct cluster *c, uint8_t g);
+/* Stops a parked group. `why` is for the event log. */
+void park_stop(struct cluster *c, uint8_t g, const char *why);
+/* Prepares the start that resumes the parked group. */
+void park_resume(struct cluster *c, uint8_t g);

@@ -1,0 +1,226 @@
+/* Maintenance of one group, resource or node (maintenance.h): its effect on groups, its commands and its
+ * status. */
+#include "cluster/groups/maintenance.h"
+
+#include "base/text.h"
+#include "cluster/cluster_internal.h"
+
+static bool is_in_maintenance(const struct cluster_group *group, const struct assignment *a)
+{
+        return a ? a->maintenance.on && a->maintenance.resource == 0
+                 : group->initial == CLUSTER_INITIAL_MAINTENANCE;
+}
+
+static bool is_on_a_node(const struct assignment *a)
+{
+        return a && (a->owner != NODE_NONE || a->from != NODE_NONE);
+}
+
+/* Returns the group's node if that node is in maintenance, or NODE_NONE. The source of a switchover counts
+ * until it has stopped the group, because the target may still decline. */
+static uint8_t node_in_maintenance(const struct document *d, const struct assignment *a)
+{
+        if (a->owner != NODE_NONE && member_is_unmanaged(&d->member[a->owner]))
+                return a->owner;
+        return a->from != NODE_NONE && member_is_unmanaged(&d->member[a->from]) ? a->from : NODE_NONE;
+}
+
+struct suspension maintenance_suspension(const struct cluster_settings *s, const struct document *d,
+                                         uint8_t g)
+{
+        struct suspension found = {SUSPENSION_NONE, 0};
+
+        if (s->group[g].lock)
+                return found;
+        if (is_in_maintenance(&s->group[g], document_group_at(d, s->group[g].id, g)))
+                return (struct suspension){SUSPENSION_GROUP, g};
+        if (d->feature_level < FEATURE_MAINTENANCE)
+                return found;
+        for (uint64_t left = s->group[g].with | 1ULL << g; left; left &= left - 1) {
+                uint8_t other = (uint8_t)__builtin_ctzll(left);
+                const struct assignment *a = document_group_at(d, s->group[other].id, other);
+                if (!is_on_a_node(a))
+                        continue;
+                if (is_in_maintenance(&s->group[other], a))
+                        return (struct suspension){SUSPENSION_GROUP, other};
+                uint8_t node = node_in_maintenance(d, a);
+                if (node != NODE_NONE)
+                        found = (struct suspension){
+                                d->member[node].maintenance.on ? SUSPENSION_NODE : SUSPENSION_DETACHED, node};
+        }
+        return found;
+}
+
+uint64_t maintenance_suspended(const struct cluster_settings *s, const struct document *d)
+{
+        uint64_t groups = 0;
+
+        for (uint8_t g = 0; g < s->group_count; g++)
+                groups |= (uint64_t)(maintenance_suspension(s, d, g).cause != SUSPENSION_NONE) << g;
+        return groups;
+}
+
+bool maintenance_never_managed(const struct cluster_group *group, const struct document *d)
+{
+        const struct assignment *a = document_group_const(d, group->id);
+
+        return is_in_maintenance(group, a) && (!a || epoch_none(a->epoch));
+}
+
+struct assignment *maintenance_add_group(struct document *d, const struct cluster_group *group)
+{
+        struct assignment *a = document_group(d, group->id);
+
+        if (a || !(a = document_add_group(d, group->id)))
+                return a;
+        a->admin = group->initial == CLUSTER_INITIAL_STOPPED ? GROUP_DISABLED : GROUP_ENABLED;
+        a->maintenance.on = group->initial == CLUSTER_INITIAL_MAINTENANCE;
+        return a;
+}
+
+bool maintenance_any(const struct document *d)
+{
+        bool any = false;
+
+        for (uint8_t i = 0; i < d->member_count; i++)
+                any |= member_is_unmanaged(&d->member[i]);
+        for (uint8_t g = 0; g < d->group_count; g++)
+                any |= d->group[g].maintenance.on;
+        return any;
+}
+
+/* --- This node --- */
+
+bool is_suspended(const struct cluster *c, uint8_t g)
+{
+        return maintenance_suspension(c->settings, &c->state.document, g).cause != SUSPENSION_NONE;
+}
+
+bool is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        return c->state.document.maintenance || member_is_unmanaged(&c->state.document.member[node]) ||
+               is_suspended(c, g);
+}
+
+bool maintenance_stops_now(const struct cluster *c, uint8_t g)
+{
+        return c->leaving &&
+               (c->state.document.maintenance || (is_suspended(c, g) && !dependents_hold(c, g, true)));
+}
+
+/* Returns the initial state of a group that no haven-core of this boot has known. This is HOLD_STOPPING, so
+ * that leftover resources are stopped, unless haven has never managed the group. A node without a valid state
+ * file cannot know whether it has run the group, so it always stops them. */
+struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group *group)
+{
+        if (c->valid && maintenance_never_managed(group, &c->state.document))
+                return (struct tenure){.unmanaged_on_disk = true};
+        return (struct tenure){.hold = HOLD_STOPPING, .unasked = true};
+}
+
+/* Tracks whether the state file on disk still says that haven has never managed the group. While it does, the
+ * group must not start here. After a crash, tenure_unknown() would trust that file and leave the group's
+ * resources running. */
+void maintenance_track(struct cluster *c, uint8_t g)
+{
+        struct tenure *t = &c->tenure[g];
+
+        if (maintenance_never_managed(&c->settings->group[g], &c->state.document))
+                t->unmanaged_on_disk = true;
+        else if (t->unmanaged_on_disk)
+                t->unmanaged_on_disk = version_compare(c->saved_version, c->state.document.version) < 0;
+}
+
+/* --- Commands --- */
+
+bool maintenance_is_unsupported(const struct cluster *c)
+{
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (!is_self(c, i) && peer_present(c, i) && c->peer[i].is.feature_level < FEATURE_MAINTENANCE)
+                        return true;
+        return false;
+}
+
+static struct maintenance requested(const struct order *o)
+{
+        return (struct maintenance){.on = true, .resource = o->resource, .left = o->lasts};
+}
+
+static enum order_error order_node(struct cluster *c, const struct order *o)
+{
+        bool on = o->kind == ORDER_NODE_MAINTENANCE_ON;
+
+        if (o->node >= c->settings->node_count || o->resource != 0)
+                return ORDER_UNKNOWN;
+        if (on && !govern_require_level(c, FEATURE_MAINTENANCE))
+                return ORDER_EARLIER;
+        document_edit(c)->member[o->node].maintenance = on ? requested(o) : (struct maintenance){0};
+        c->node_maintenance_since[o->node] = c->now;
+        return ORDER_DONE;
+}
+
+/* Starts or ends the maintenance of a group or of one of its resources. A command for the whole group
+ * replaces the maintenance of a single resource. A command for one resource is refused while the whole group
+ * or another resource is in maintenance. */
+static enum order_error order_group(struct cluster *c, const struct order *o)
+{
+        struct assignment *a = document_group(&c->state.document, o->group);
+        bool on = o->kind == ORDER_GROUP_MAINTENANCE_ON;
+        int g = group_index(c, o->group);
+
+        if (g < 0 || is_lock(c, (uint8_t)g))
+                return ORDER_UNKNOWN;
+        if (a && o->resource != 0 && a->maintenance.on && a->maintenance.resource != o->resource)
+                return ORDER_NOT_POSSIBLE;
+        if ((on || !a) && !govern_require_level(c, FEATURE_MAINTENANCE))
+                return ORDER_EARLIER;
+        if (!govern_known(c, (uint8_t)g))
+                return ORDER_UNKNOWN;
+        a = document_group(document_edit(c), o->group);
+        a->maintenance = on ? requested(o) : (struct maintenance){0};
+        c->care[g].maintenance_since = c->now;
+        return ORDER_DONE;
+}
+
+enum order_error maintenance_order(struct cluster *c, const struct order *o)
+{
+        bool node = o->kind == ORDER_NODE_MAINTENANCE_ON || o->kind == ORDER_NODE_MAINTENANCE_OFF;
+
+        return node ? order_node(c, o) : order_group(c, o);
+}
+
+/* --- Status --- */
+
+static enum group_state report(struct state_reason *r, enum group_state state, enum code code,
+                               const char *before, const char *node, const char *after)
+{
+        r->code = code;
+        text_format(r->text, sizeof(r->text), "%s%s%s", before, node, after);
+        return state;
+}
+
+enum group_state maintenance_status(const struct cluster *c, uint8_t g, enum group_state state,
+                                    struct state_reason *r)
+{
+        const struct assignment *a = assigned(c, g);
+
+        if (!is_suspended(c, g))
+                return state;
+        if (maintenance_never_managed(&c->settings->group[g], &c->state.document))
+                return report(r, GROUP_STOPPED, CODE_IN_MAINTENANCE, "", "",
+                              "haven has never started it, and leaves alone any resources that are running");
+        if (!a || c->settings->group[g].everywhere)
+                return state;
+        if (a->owner == NODE_NONE)
+                return state != GROUP_STOPPED || r->code == CODE_STOPPED_BY_OPERATOR
+                               ? state
+                               : report(r, state, CODE_IN_MAINTENANCE, "", "",
+                                        "does not start before maintenance ends");
+        if (r->code == CODE_OWNER_UNREACHABLE)
+                return report(r, GROUP_BLOCKED, CODE_RECOVERY_SUSPENDED, "", node_name(c, a->owner),
+                              " is offline, and the group does not fail over before maintenance ends");
+        if (state == GROUP_STARTING && peer_released(c, a->owner, g, a->owner_boot, a->epoch))
+                return report(r, GROUP_STOPPED, CODE_RECOVERY_SUSPENDED, "has stopped on ",
+                              node_name(c, a->owner), ", and does not start again before maintenance ends");
+        return state;
+}

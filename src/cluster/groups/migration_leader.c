@@ -1,0 +1,87 @@
+/* Live migration, as the leader records it in the replicated state (rule 37). */
+#include "cluster/groups/migration.h"
+
+#include "base/text.h"
+
+/* Returns whether the group supports live migration. A group does not if it depends on another group that
+ * must run on the same node. That other group would have to start on the target first, but it stops on the
+ * source only after this group has stopped. */
+static bool can_migrate(const struct cluster *c, uint8_t g)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+
+        return group->migrates && group->data && !(group->after & group->with) &&
+               c->state.document.feature_level >= FEATURE_MIGRATION;
+}
+
+void migration_open(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous)
+{
+        if (!can_migrate(c, g) || a->owner == NODE_NONE || a->from == NODE_NONE || a->from == a->owner ||
+            a->debt_count != 0 || !epoch_none(a->migration.epoch) ||
+            epoch_equal(previous, c->care[g].failed_migration) || !peer_holds(c, a->from, g, a->from_epoch))
+                return;
+        enum hold_state source = hold_on(c, a->from, g).state;
+        if (source == HOLD_STARTING || source == HOLD_STARTED)
+                a->migration = (struct migration){.source = a->from,
+                                                  .target = a->owner,
+                                                  .source_epoch = a->from_epoch,
+                                                  .epoch = a->epoch};
+}
+
+/* Returns whether the node might still hold the group under that epoch. */
+static bool may_hold(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
+                     struct epoch epoch)
+{
+        for (uint8_t i = 0; i < a->debt_count; i++)
+                if (a->debt[i].node == node)
+                        return true;
+        if (a->from == node && epoch_equal(a->from_epoch, epoch))
+                return true;
+        return a->owner == node && epoch_equal(a->epoch, epoch) &&
+               !peer_released(c, node, g, a->owner_boot, epoch);
+}
+
+/* Makes the group prefer the source, as after `haven move`, so that failback does not repeat the attempt. The
+ * target stays eligible for a failover. */
+static void prefer_source(struct cluster *c, uint8_t g, uint8_t source)
+{
+        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
+                struct assignment *a =
+                        document_group(document_edit(c), c->settings->group[__builtin_ctzll(unit)].id);
+                if (a)
+                        a->wanted = source;
+        }
+}
+
+bool migration_govern(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        struct migration m = a->migration;
+
+        if (!epoch_none(m.epoch)) {
+                enum migration_phase source = migration_phase_on(c, m.source, g, &m);
+                bool kept = source == MIGRATION_FAILED || source == MIGRATION_CANCELED;
+                bool target_holds = may_hold(c, g, a, m.target, m.epoch);
+                if (may_hold(c, g, a, m.source, m.source_epoch) && (!kept || target_holds))
+                        return !target_holds && migration_is_current(a, &m);
+                document_group(document_edit(c), a->group)->migration = (struct migration){0};
+                if (source == MIGRATION_FAILED && migration_is_current(a, &m) && a->from == m.source) {
+                        c->care[g].failed_migration = m.epoch;
+                        if (fitness(c, g, m.source) == PLACE_FIT)
+                                prefer_source(c, g, m.source);
+                }
+        }
+        /* The next move waits until the target has completed this one. */
+        return a->owner != NODE_NONE && c->settings->group[g].migrates && peer_present(c, a->owner) &&
+               migration_is_incoming(hold_on(c, a->owner, g).migration);
+}
+
+void migration_status(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r)
+{
+        const struct migration *m = &a->migration;
+
+        if (epoch_none(m->epoch) || !migration_is_current(a, m) || r->text[0] ||
+            !migration_is_incoming(migration_phase_on(c, m->target, g, m)))
+                return;
+        r->code = CODE_MIGRATING;
+        text_format(r->text, sizeof(r->text), "live migration from %s", node_name(c, m->source));
+}

@@ -1,0 +1,237 @@
+/* The setting `restart-with`: a group is restarted when a group that it depends on restarts or moves.
+ *
+ * This file calls the first group the dependent, and the second its provider. The dependent's node stops the
+ * dependent. The leader then assigns the dependent again, and it starts when its providers have started. A
+ * node does not stop a dependent merely because it cannot reach the provider's node. No safety rule depends
+ * on this file. */
+#include "cluster/cluster_internal.h"
+#include "cluster/freeze/freeze.h"
+#include "cluster/groups/policies.h"
+
+/* The node and the epoch in which a provider with a single owner is running. */
+struct service {
+        uint8_t node; /* NODE_NONE: the provider has no owner */
+        struct epoch epoch;
+        bool moving; /* `node` is about to stop the provider for a switchover */
+};
+
+static bool is_restarting(const struct hold *h)
+{
+        return h->state == HOLD_STARTED && h->start_failed;
+}
+
+/* Returns where the provider is running. During a switchover, this is the old owner until the target has
+ * begun to start the provider, because the target may still decline. `moving` is set as soon as the target is
+ * ready. A target that this node cannot reach is treated as ready; otherwise the old owner would wait forever
+ * for this node's dependents to stop. */
+static struct service service_of(const struct cluster *c, uint8_t provider)
+{
+        const struct assignment *a =
+                document_group_at(&c->committed, c->settings->group[provider].id, provider);
+
+        if (!a || a->owner == NODE_NONE)
+                return (struct service){.node = NODE_NONE};
+        if (a->from == NODE_NONE || a->from == a->owner)
+                return (struct service){.node = a->owner, .epoch = a->epoch};
+        struct hold target = hold_on(c, a->owner, provider);
+        bool current = epoch_equal(target.epoch, a->epoch);
+        if (current && target.state >= HOLD_STARTING)
+                return (struct service){.node = a->owner, .epoch = a->epoch};
+        return (struct service){.node = a->from,
+                                .epoch = a->from_epoch,
+                                .moving =
+                                        !peer_present(c, a->owner) || (current && target.state == HOLD_WARM)};
+}
+
+/* Returns whether the node reports that its instance is down or restarting. A new haven-core reports
+ * HOLD_STARTING for a group that has kept running, so that state proves nothing. */
+static bool is_down_on(const struct cluster *c, uint8_t node, uint8_t provider)
+{
+        struct hold h = hold_on(c, node, provider);
+
+        if (!peer_present(c, node) || (!is_self(c, node) && !c->facts[provider][node].knows))
+                return false;
+        return is_restarting(&h) || (h.state != HOLD_STARTING && h.state != HOLD_STARTED);
+}
+
+static bool is_down(const struct cluster *c, uint8_t provider)
+{
+        const struct cluster_group *group = &c->settings->group[provider];
+
+        if (!group->everywhere) {
+                struct service s = service_of(c, provider);
+                return s.node == NODE_NONE || is_down_on(c, s.node, provider);
+        }
+        return after_uses_local(c, provider) && is_down_on(c, c->settings->self, provider);
+}
+
+/* Returns whether the provider is about to be frozen, because it is moving away from a node without a network. */
+static bool is_cut_off(const struct cluster *c, uint8_t provider)
+{
+        const struct assignment *a = assigned(c, provider);
+
+        return a && a->from != NODE_NONE && peer_holds(c, a->from, provider, a->from_epoch) &&
+               fitness(c, provider, a->from) == PLACE_UNABLE && freeze_allows_handback(c, provider) &&
+               freeze_is_supported(c);
+}
+
+bool restart_with_ready(const struct cluster *c, uint8_t provider)
+{
+        if (is_down(c, provider) || is_cut_off(c, provider))
+                return false;
+        if (c->settings->group[provider].everywhere)
+                return true;
+        struct service s = service_of(c, provider);
+        return !s.moving && peer_holds(c, s.node, provider, s.epoch) &&
+               hold_on(c, s.node, provider).state == HOLD_STARTED;
+}
+
+static uint64_t mix(uint64_t digest, uint64_t value)
+{
+        return (digest ^ value) * 1099511628211ULL + 1;
+}
+
+static uint64_t mix_epoch(uint64_t digest, struct epoch e)
+{
+        return mix(digest, (uint64_t)e.term << 32 | e.n);
+}
+
+struct providers restart_with_providers(const struct cluster *c, uint8_t g)
+{
+        struct providers p = {0};
+
+        for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
+                uint8_t provider = (uint8_t)__builtin_ctzll(left);
+                if (c->settings->group[provider].everywhere)
+                        continue;
+                struct service s = service_of(c, provider);
+                if (s.node == NODE_NONE)
+                        return (struct providers){0};
+                p.groups = mix(p.groups, c->settings->group[provider].id);
+                p.epochs = mix_epoch(p.epochs, s.epoch);
+        }
+        return p;
+}
+
+static bool is_moving_away(const struct cluster *c, uint8_t g)
+{
+        const struct assignment *a = assigned(c, g);
+
+        return a && a->from != NODE_NONE && is_self(c, a->from);
+}
+
+/* Returns why this node must stop the running group, or NULL. */
+static const char *restart_reason(struct cluster *c, uint8_t g)
+{
+        struct providers *known = &c->tenure[g].providers;
+
+        /* Do nothing while no committed version is known, as is the case at first in a new haven-core. */
+        if (!c->settings->group[g].restart_with || is_unmanaged_on(c, g, c->settings->self) ||
+            c->committed.version.n == 0)
+                return NULL;
+        for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
+                uint8_t provider = (uint8_t)__builtin_ctzll(left);
+                if (is_down(c, provider))
+                        return "a group that it depends on has stopped or is restarting (setting 'restart-with')";
+                /* A dependent that is moving too keeps serving until its own target is ready. */
+                if (!c->settings->group[provider].everywhere && service_of(c, provider).moving &&
+                    !is_moving_away(c, g))
+                        return "a group that it depends on is moving to another node (setting 'restart-with')";
+        }
+        struct providers now = restart_with_providers(c, g);
+        /* If the set of providers has changed, the recorded epochs cannot be compared, so record the present
+         * ones. This happens if a reload has changed the setting, or if this haven-core has adopted the
+         * group. */
+        if (now.groups != known->groups)
+                *known = now;
+        return now.epochs == known->epochs
+                       ? NULL
+                       : "a group that it depends on has restarted (setting 'restart-with')";
+}
+
+void restart_with_settle(struct cluster *c, uint8_t g)
+{
+        const char *why = c->tenure[g].hold == HOLD_FAILED ? NULL : restart_reason(c, g);
+
+        if (why)
+                tenure_stop(c, g, why);
+}
+
+const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
+{
+        /* A provider that was frozen together with the dependent may resume too, so its failover proves nothing
+         * yet. The dependent cannot resume before the provider has (setting `after`). */
+        for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
+                uint8_t provider = (uint8_t)__builtin_ctzll(left);
+                const struct tenure *t = &c->tenure[provider];
+                bool freezes_next = t->hold == HOLD_STARTED && is_moving_away(c, provider);
+                if (freezes_next || t->freezing.phase != FREEZE_NONE || t->freezing.resuming ||
+                    is_parked(c, provider))
+                        return NULL;
+        }
+        return restart_reason(c, g);
+}
+
+void restart_with_continues(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                struct providers *known = &c->tenure[g].providers;
+                if (c->settings->group[g].restart_with == 1ULL << provider &&
+                    known->epochs == mix_epoch(0, was))
+                        known->epochs = mix_epoch(0, is);
+        }
+}
+
+/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN instead. */
+#define FROZEN (1U << 31)
+static unsigned state_bit(const struct cluster *c, uint8_t node, uint8_t g)
+{
+        struct hold h = hold_on(c, node, g);
+
+        return h.freeze == FREEZE_DONE && h.state == HOLD_STARTING ? FROZEN : 1U << h.state;
+}
+
+/* Returns whether a dependent is in one of the `states` (a mask). Nodes with a different configuration are
+ * skipped, because they might lack the setting. */
+static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned states)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                if (!(c->settings->group[g].restart_with & 1ULL << provider))
+                        continue;
+                for (uint8_t i = 0; i < c->settings->node_count; i++)
+                        if (peer_present(c, i) && !cluster_config_differs(c, i) &&
+                            !is_unmanaged_on(c, g, i) && states & state_bit(c, i, g))
+                                return true;
+        }
+        return false;
+}
+
+bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
+{
+        const struct assignment *a = assigned(c, provider);
+
+        /* Do not wait if the owner is already running the provider, as it is after a split brain. The
+         * dependents keep using that instance. */
+        if (a->owner != NODE_NONE && hold_on(c, a->owner, provider).state >= HOLD_STARTING)
+                return false;
+        return has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | 1U << HOLD_STOPPING);
+}
+
+/* Decides whether this node tells its peers that the provider is restarting. A restart can be over before a
+ * heartbeat gets through, so the node keeps reporting it until the dependents have begun to stop. */
+void restart_with_announce(struct cluster *c, uint8_t provider)
+{
+        struct tenure *t = &c->tenure[provider];
+        bool announces = (t->hold == HOLD_STARTED || (t->hold == HOLD_STARTING && t->adopted)) &&
+                         (t->restarting ||
+                          (t->announces_restart && !c->settings->group[provider].everywhere &&
+                           has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | FROZEN)));
+
+        c->changed |= announces != t->announces_restart;
+        t->announces_restart = announces;
+}
+
+bool cluster_restarting(const struct cluster *c, uint8_t group)
+{
+        return c->tenure[group].restarting;
+}

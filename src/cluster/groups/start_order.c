@@ -1,0 +1,81 @@
+/* Start and stop order of groups (setting `after`): a dependent group starts after the groups that it depends
+ * on, and stops before them. The functions in this file only delay starts and stops, and never cause one. The
+ * order applies to the exclusive part of a group; warm services may run earlier and later. */
+#include "cluster/cluster_internal.h"
+#include "cluster/groups/policies.h"
+
+static bool started_on(const struct cluster *c, uint8_t node, uint8_t g)
+{
+        struct hold h = hold_on(c, node, g);
+
+        return peer_present(c, node) && h.state == HOLD_STARTED && h.migration != MIGRATION_SENDING &&
+               h.migration != MIGRATION_SENT;
+}
+
+bool after_uses_local(const struct cluster *c, uint8_t g)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+        const struct assignment *a = assigned(c, g);
+        uint8_t self = c->settings->self;
+
+        return group->everywhere && !group->instances && lists(group, self) &&
+               !(a && a->failed & 1ULL << self);
+}
+
+static bool is_started(const struct cluster *c, uint8_t g)
+{
+        if (after_uses_local(c, g))
+                return started_on(c, c->settings->self, g);
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (started_on(c, i, g))
+                        return true;
+        return false;
+}
+
+/* Returns whether a detached node has left the group running. A node detaches only while the groups that it owns are
+ * started. With `instances`, the node may have been a spare, and another node starts an instance in its place. */
+static bool runs_detached(const struct cluster *c, uint8_t g)
+{
+        const struct assignment *a = assigned(c, g);
+        const struct cluster_group *group = &c->settings->group[g];
+
+        if (!a || a->admin == GROUP_DISABLED || group->instances || after_uses_local(c, g))
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (detach_hides_group(c, g, i, c->now) && !(a->failed & 1ULL << i) &&
+                    !(group->everywhere && c->state.document.member[i].standby))
+                        return true;
+        return false;
+}
+
+const struct cluster_group *waits_for(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t after = c->settings->group[g].after; after; after &= after - 1) {
+                uint8_t first = (uint8_t)__builtin_ctzll(after);
+                if (runs_detached(c, first))
+                        continue;
+                if (!is_started(c, first) ||
+                    (c->settings->group[g].restart_with & 1ULL << first && !restart_with_ready(c, first)))
+                        return &c->settings->group[first];
+        }
+        return NULL;
+}
+
+static bool holds(enum hold_state h)
+{
+        return h >= HOLD_STARTING;
+}
+
+bool dependents_hold(const struct cluster *c, uint8_t g, bool here)
+{
+        for (uint8_t o = 0; o < c->settings->group_count; o++) {
+                if (!(c->settings->group[o].after & 1ULL << g))
+                        continue;
+                if (holds(tenure_hold(c, o).state))
+                        return true;
+                for (uint8_t i = 0; !here && i < c->settings->node_count; i++)
+                        if (!is_self(c, i) && peer_present(c, i) && holds(hold_of(c, i, o)->state))
+                                return true;
+        }
+        return false;
+}

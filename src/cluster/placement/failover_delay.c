@@ -1,0 +1,41 @@
+/* Decides whether the leader waits for an unreachable owner beyond the end of that owner's lease. Waiting is
+ * always safe; it only trades the speed of a failover against needless restarts. */
+#include "cluster/freeze/freeze.h"
+
+/* The number of heartbeat intervals within which a running node is heard after a disturbance has ended. */
+#define RECONNECT_HEARTBEATS 3
+
+/* If this node was without a lease too, the disturbance may have affected the whole cluster, and the owner may
+ * be about to return. The wait is no longer than the time without a lease. That time is normally zero when
+ * only the owner fails, except with the fence arbiter, which has then powered the owner off. */
+void failover_delay_track(struct cluster *c)
+{
+        if (!instant_before(c->now, c->promise.lease_end)) {
+                c->lease_lost_at = c->promise.lease_end;
+                return;
+        }
+        if (c->lease_lost_at.us != 0 && !c->settings->arbiter_forgets)
+                c->reconnect_until =
+                        instant_add(c->now, span_min(span_between(c->lease_lost_at, c->now),
+                                                     span_times(c->timing.heartbeat, RECONNECT_HEARTBEATS)));
+        c->lease_lost_at = INSTANT_LONG_AGO;
+}
+
+instant failover_delay_end(const struct cluster *c, uint8_t g, uint8_t owner)
+{
+        span delay = SPAN_ZERO;
+
+        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1)
+                delay = span_max(delay, c->settings->group[__builtin_ctzll(unit)].failover_delay);
+        if (delay.us == 0 || fenced(c, owner))
+                return INSTANT_LONG_AGO;
+        return instant_add(instant_max(c->peer[owner].heard, c->started), delay);
+}
+
+bool failover_is_delayed(const struct cluster *c, uint8_t g, uint8_t owner)
+{
+        if (instant_before(c->now, c->reconnect_until) && c->settings->group[g].freeze_timeout.us &&
+            freeze_is_supported(c))
+                return true;
+        return instant_before(c->now, failover_delay_end(c, g, owner));
+}

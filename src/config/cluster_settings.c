@@ -1,0 +1,157 @@
+/* Builds a struct cluster_settings from the configuration, for haven-core and for the validation of placement
+ * constraints. */
+#include "config/cluster_settings.h"
+
+#include "base/text.h"
+#include "config/resource/freeze.h"
+#include "config/resource/replicas.h"
+
+#include <string.h>
+
+static const enum cluster_failback failback[] = {
+        [FAILBACK_AUTO] = FAILBACK_AT_ONCE,
+        [FAILBACK_MANUAL] = FAILBACK_NEVER,
+        [FAILBACK_AFTER] = FAILBACK_LATER,
+};
+
+static const enum cluster_on_failure on_failure[] = {
+        [ON_FAILURE_RESTART] = CLUSTER_ON_FAILURE_MOVE,    [ON_FAILURE_MOVE] = CLUSTER_ON_FAILURE_MOVE,
+        [ON_FAILURE_STOP] = CLUSTER_ON_FAILURE_STOP,       [ON_FAILURE_BLOCK] = CLUSTER_ON_FAILURE_BLOCK,
+        [ON_FAILURE_IGNORE] = CLUSTER_ON_FAILURE_MOVE,     [ON_FAILURE_FENCE] = CLUSTER_ON_FAILURE_FENCE,
+        [ON_FAILURE_STANDBY] = CLUSTER_ON_FAILURE_STANDBY,
+};
+
+static const enum cluster_initial initial[] = {
+        [INITIAL_STARTED] = CLUSTER_INITIAL_STARTED,
+        [INITIAL_STOPPED] = CLUSTER_INITIAL_STOPPED,
+        [INITIAL_MAINTENANCE] = CLUSTER_INITIAL_MAINTENANCE,
+};
+
+static void set_copies(const struct config *c, const struct config_resource *copy, struct cluster_group *to)
+{
+        if (!copy)
+                return;
+        to->copies = true;
+        /* MariaDB gets at most one synchronous replica, because its semi-synchronous replication waits for
+         * only one acknowledgement. 0 means no limit. */
+        to->copies_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
+        text_copy(to->copies_unit, sizeof(to->copies_unit),
+                  copy->kind == RESOURCE_MARIADB ? "transactions" : "bytes");
+        to->strict = config_as_database(copy)->synchronous_strict;
+        for (uint8_t i = 0; i < to->node_count; i++) {
+                struct config_replica replica = config_replica_on(copy, c->node[to->node[i]].name);
+                to->asynchronous |= (uint64_t)replica.asynchronous << to->node[i];
+                to->never_promoted |= (uint64_t)replica.never_promote << to->node[i];
+        }
+}
+
+static void set_group(const struct config *c, const struct config_group *from, struct cluster_group *to)
+{
+        memset(to, 0, sizeof(*to));
+        text_copy(to->name, sizeof(to->name), from->name);
+        to->id = from->id;
+        to->node_count = (uint8_t)from->node_count;
+        memcpy(to->node, from->node, from->node_count);
+        memcpy(to->preference, from->preference, from->preference_count * sizeof(from->preference[0]));
+        to->failback = failback[from->failback];
+        to->failback_after = from->failback_after;
+        to->forgive_after = from->forgive_after;
+        to->freeze_timeout = config_group_freezes(from) ? from->freeze_timeout : SPAN_ZERO;
+        to->uses_epoch = config_group_uses_epoch(from);
+        to->failover_delay = from->failover_delay;
+        to->mirrors = config_has_mirror(from, NULL);
+        for (size_t i = 0; i < from->resource_count; i++)
+                to->remote_start |= config_as_address(&from->resource[i])->provider.kind != PROVIDER_NONE;
+        to->data = from->exclusive == EXCLUSIVE_DATA && !config_disks_shut_out(c, from);
+        to->accept_split = from->accept_split;
+        to->everywhere = from->everywhere;
+        to->instances = (uint8_t)from->instances;
+        to->initial = initial[from->initial_state];
+        to->on_failure = on_failure[from->on_failure];
+        to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
+        to->load = (uint16_t)from->load;
+        to->migrates = from->resource_count == 1 && config_as_ocf(&from->resource[0])->live_migration;
+        to->priority = (int16_t)from->priority;
+        set_copies(c, config_copy(from), to);
+}
+
+static uint64_t bits(const struct config *c, char *const *names)
+{
+        uint64_t found = 0;
+
+        for (; names && *names; names++) {
+                int g = config_find_group(c, *names);
+                found |= g >= 0 ? 1ULL << g : 0;
+        }
+        return found;
+}
+
+/* Records the `with` and `apart` constraints of group `g` in the bit masks of both groups involved, because
+ * these constraints are symmetric. There is one exception: if `with` names an `everywhere` group, only `g` is
+ * constrained, and that group is recorded in the mask `company` of `g`. */
+static void set_both(struct cluster_settings *s, uint8_t g, uint64_t with, uint64_t apart)
+{
+        for (uint8_t o = 0; o < s->group_count; o++) {
+                uint64_t other = 1ULL << o;
+                if (with & other && s->group[o].everywhere) {
+                        s->group[g].company |= other;
+                } else if (with & other) {
+                        s->group[g].follows = true;
+                        s->group[g].with |= other;
+                        s->group[o].with |= 1ULL << g;
+                }
+                if (apart & other) {
+                        s->group[g].apart |= other;
+                        s->group[o].apart |= 1ULL << g;
+                }
+        }
+}
+
+/* Computes the transitive closure of `with`. */
+static void close_with(struct cluster_settings *s)
+{
+        for (bool grew = true; grew;) {
+                grew = false;
+                for (uint8_t g = 0; g < s->group_count; g++)
+                        for (uint8_t o = 0; o < s->group_count; o++) {
+                                if (!(s->group[g].with & 1ULL << o) ||
+                                    !(s->group[o].with & ~s->group[g].with & ~(1ULL << g)))
+                                        continue;
+                                s->group[g].with |= s->group[o].with & ~(1ULL << g);
+                                grew = true;
+                        }
+        }
+}
+
+/* Computes the transitive closure of `company`, the set of `everywhere` groups that a group must run with. If
+ * A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops B. A
+ * therefore needs C too. */
+static void close_company(struct cluster_settings *s)
+{
+        for (uint8_t via = 0; via < s->group_count; via++)
+                for (uint8_t g = 0; g < s->group_count; g++)
+                        if (s->group[g].company & 1ULL << via)
+                                s->group[g].company |= s->group[via].company & ~(1ULL << g);
+}
+
+void settings_groups(const struct config *c, struct cluster_settings *s)
+{
+        s->node_count = (uint8_t)c->node_count;
+        for (size_t i = 0; i < c->node_count; i++) {
+                text_copy(s->node_name[i], CLUSTER_NAME, c->node[i].name);
+                s->node_id[i] = c->node[i].id;
+                s->vacant |= c->node[i].name[0] ? 0 : 1ULL << i;
+                s->capacity[i] = (uint32_t)c->node[i].capacity;
+                s->initial_standby |= c->node[i].initial_state == NODE_INITIAL_STANDBY ? 1ULL << i : 0;
+        }
+        s->group_count = (uint8_t)c->group_count;
+        for (size_t i = 0; i < c->group_count; i++)
+                set_group(c, &c->group[i], &s->group[i]);
+        for (uint8_t i = 0; i < s->group_count; i++) {
+                s->group[i].after = bits(c, c->group[i].after);
+                s->group[i].restart_with = bits(c, c->group[i].restart_with);
+                set_both(s, i, bits(c, c->group[i].with), bits(c, c->group[i].apart));
+        }
+        close_with(s);
+        close_company(s);
+}

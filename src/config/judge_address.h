@@ -1,6 +1,0 @@
-/* Validates the link-layer settings of virtual IPs. */
-#pragma once
-
-#include "config/tree.h"
-
-void judge_address_links(struct tree *t, const struct config *c);

@@ -1,6 +1,0 @@
-/* Validates the resources that are announced by BGP. */
-#pragma once
-
-#include "config/tree.h"
-
-void judge_bgp(struct tree *t, const struct config *c);

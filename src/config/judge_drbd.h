@@ -1,6 +1,0 @@
-/* Validates DRBD resources and the file systems on them. */
-#pragma once
-
-#include "config/tree.h"
-
-void judge_drbd(struct tree *t, const struct config *c);

@@ -1,9 +1,0 @@
-/* Warns of the settings `freeze-timeout` and `failover-delay` where they cannot have the intended effect. */
-#pragma once
-
-#include "cluster/cluster.h"
-#include "config/config.h"
-#include "config/tree.h"
-
-/* `s` holds the groups of `c`, and `group` is an index into both. */
-void judge_freeze(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t group);

@@ -1,7 +1,0 @@
-/* Validates the setting `live-migration` against the rest of its group. */
-#pragma once
-
-#include "config/config.h"
-#include "config/tree.h"
-
-void judge_migration(struct tree *t, const struct config *c, const struct config_group *g);

@@ -1,7 +1,0 @@
-/* Validates mirrored directories: rejects unsuitable directories, and mirrors that conflict with other
- * resources. */
-#pragma once
-
-#include "config/tree.h"
-
-void judge_mirrors(struct tree *t, const struct config *c);

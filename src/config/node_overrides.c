@@ -1,0 +1,211 @@
+/* Parses, validates and applies the node settings `local-address` and `interfaces`, and parses
+ * `gate-exclude`. */
+#include "config/node_overrides.h"
+
+#include "base/text.h"
+#include "config/validate/validate.h"
+#include "config/resource_type.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <net/if.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define INTERFACES_MAX 64
+
+const struct ip *config_local_ip(const struct config_node *n, const struct ip *ip)
+{
+        for (size_t i = 0; ip && i < n->local_count && i < n->address_count; i++)
+                if (ip_equal(&n->address[i], ip))
+                        return &n->local[i];
+        return ip;
+}
+
+const struct ip *config_link_local_ip(const struct config *c, int link, int node)
+{
+        return config_local_ip(&c->node[node], config_link_ip(c, link, node));
+}
+
+const struct ip *config_node_local_ip(const struct config_node *n)
+{
+        return config_local_ip(n, config_node_ip(n));
+}
+
+/* Returns the text after "NAME=" in the list, or NULL. */
+static const char *find_pair(char *const *pairs, const char *name)
+{
+        size_t length = strlen(name);
+
+        for (; pairs && *pairs; pairs++)
+                if (strncmp(*pairs, name, length) == 0 && (*pairs)[length] == '=')
+                        return *pairs + length + 1;
+        return NULL;
+}
+
+const char *config_interface(const struct config_node *n, const char *name)
+{
+        const char *own = find_pair(n->interfaces, name);
+
+        return own ? own : name;
+}
+
+static int check_name(const char *text, char *why, size_t size)
+{
+        char name[IFNAMSIZ];
+
+        return type_device.set(&(struct word){.most = sizeof(name)}, &(struct target){.object = name}, text,
+                               why, size);
+}
+
+static int names_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        char ***list = FIELD(char **, w, to), name[2 * IFNAMSIZ];
+        char *own = text_copy(name, sizeof(name), text) ? strchr(name, '=') : NULL;
+
+        if (own)
+                *own++ = '\0';
+        if (!own || !name[0] || !own[0] || strchr(own, '=') || check_name(name, why, size) < 0 ||
+            check_name(own, why, size) < 0) {
+                text_format(
+                        why, size,
+                        "is not a pair of interface names; write the name that the configuration uses and "
+                        "then the name on this node, as in \"eth0=ens18\"");
+                return -EINVAL;
+        }
+        if (find_pair(*list, name)) {
+                text_format(why, size, "gives the interface %s a second name; remove one of the values",
+                            name);
+                return -EINVAL;
+        }
+        return list_add(list, text, INTERFACES_MAX, why, size);
+}
+
+const struct value_type type_interface_names = {"pairs of interface names", names_set, list_put};
+
+static int patterns_set(const struct word *w, const struct target *to, const char *text, char *why,
+                        size_t size)
+{
+        if (strpbrk(text, "/: \t")) {
+                text_format(why, size,
+                            "is not a pattern for interface names; it cannot contain '/', ':' or spaces");
+                return -EINVAL;
+        }
+        if (fnmatch(text, "lo", 0) == 0) {
+                text_format(
+                        why, size,
+                        "matches lo, which always requires the filter; use a narrower pattern such as \"tap*\", or set 'gate = off'");
+                return -EINVAL;
+        }
+        return type_texts.set(w, to, text, why, size);
+}
+
+const struct value_type type_gate_patterns = {"patterns of interface names", patterns_set, list_put};
+
+static void localize_name(const struct config_node *n, char name[static IFNAMSIZ])
+{
+        const char *own = find_pair(n->interfaces, name);
+
+        if (own)
+                text_copy(name, IFNAMSIZ, own);
+}
+
+static void localize_checks(const struct config_node *n, struct config_check *check, size_t count)
+{
+        for (struct config_check *k = check; count > 0; k++, count--) {
+                const char *own =
+                        k->kind == CHECK_INTERFACE ? find_pair(n->interfaces, k->interface.device) : NULL;
+                if (!own)
+                        continue;
+                free(k->interface.device);
+                k->interface.device = memory_text(own);
+        }
+}
+
+void config_localize(struct config *c, const char *node)
+{
+        int self = config_find_node(c, node);
+
+        if (self < 0)
+                return;
+        struct config_node *n = &c->node[self];
+        localize_checks(n, n->check, n->check_count);
+        for (size_t i = 0; i < c->group_count; i++) {
+                struct config_group *g = &c->group[i];
+                localize_checks(n, g->check, g->check_count);
+                for (size_t k = 0; k < g->resource_count; k++) {
+                        size_t offset = resource_type_of(&g->resource[k])->interface_offset;
+                        if (offset)
+                                localize_name(n, (char *)&g->resource[k] + offset);
+                        if (config_director_of(&g->resource[k]))
+                                localize_name(n, g->resource[k].director->sync_interface);
+                }
+        }
+}
+
+static void validate_addresses(struct tree *t, const struct config_node *n)
+{
+        char text[IP_TEXT];
+
+        if (n->local_count > 0 && n->local_count != n->address_count) {
+                tree_mistake(
+                        t, n->place,
+                        "node %s: 'local-address' and 'address' have different lengths; list one local "
+                        "address for each entry of 'address', and repeat an address that is not translated",
+                        n->name);
+                return;
+        }
+        for (size_t i = 0; i < n->local_count; i++) {
+                const char *why = address_unusable(&n->local[i]);
+                if (ip_equal(&n->local[i], &n->address[i]))
+                        continue;
+                if (n->local[i].family != n->address[i].family)
+                        why = "has another IP version than the corresponding entry of 'address'";
+                for (size_t k = 0; k < n->local_count; k++)
+                        if (k != i && ip_equal(&n->local[k], &n->local[i]))
+                                why = "is listed twice; each heartbeat link requires its own address";
+                if (why)
+                        tree_mistake(t, n->place, "node %s: local-address %s %s", n->name,
+                                     ip_format(&n->local[i], text), why);
+        }
+}
+
+static void validate_resource(struct tree *t, const struct config_node *n, const struct config_resource *r)
+{
+        const char *device = config_interface(n, config_resource_interface(r));
+        char text[IP_TEXT];
+
+        if (r->kind == RESOURCE_GLUSTER && n->local_count > 0 && !ip_equal(&n->local[0], &n->address[0]))
+                tree_mistake(
+                        t, r->place,
+                        "gluster %s: node %s is behind NAT, which GlusterFS does not support; use a mirror, "
+                        "or connect the nodes with a tunnel",
+                        r->name, n->name);
+        if (r->kind != RESOURCE_ADDRESS)
+                return;
+        ip_format(&r->address.ip, text);
+        for (size_t i = 0; i < n->local_count; i++)
+                if (ip_equal(&n->local[i], &r->address.ip) && !ip_equal(&n->address[i], &r->address.ip))
+                        tree_mistake(t, r->place,
+                                     "address %s is the local address of node %s; a virtual IP must be a "
+                                     "separate, unused address",
+                                     text, n->name);
+        if (device != r->address.device && r->address.label[0] &&
+            strlen(device) + 1 + strlen(r->address.label) >= IFNAMSIZ)
+                tree_mistake(t, r->place,
+                             "address %s: on node %s, the label %s:%s exceeds the Linux limit of 15 "
+                             "characters; use a shorter label",
+                             text, n->name, device, r->address.label);
+}
+
+void config_validate_local(struct tree *t, const struct config *c)
+{
+        for (size_t i = 0; i < c->node_count; i++)
+                validate_addresses(t, &c->node[i]);
+        for (size_t i = 0; i < c->group_count; i++) {
+                const struct config_group *g = &c->group[i];
+                for (size_t n = 0; n < g->node_count; n++)
+                        for (size_t k = 0; k < g->resource_count; k++)
+                                validate_resource(t, &c->node[g->node[n]], &g->resource[k]);
+        }
+}

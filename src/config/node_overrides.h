@@ -1,0 +1,24 @@
+/* The settings that describe how one node differs from the others: `local-address` for a node behind 1:1 NAT,
+ * and `interfaces` for its interface names. */
+#pragma once
+
+#include "config/schema/schema.h"
+
+extern const struct value_type type_interface_names, type_gate_patterns;
+
+/* Returns the address that the node itself has for `ip`, which is one of its configured addresses. That is
+ * `ip`, unless the node is behind NAT. Returns NULL if `ip` is NULL. */
+const struct ip *config_local_ip(const struct config_node *n, const struct ip *ip);
+/* Like config_link_ip(), but returns the address that the node's sockets bind to. */
+const struct ip *config_link_local_ip(const struct config *c, int link, int node);
+/* Like config_node_ip(), but returns the address that the node's sockets bind to. */
+const struct ip *config_node_local_ip(const struct config_node *n);
+
+/* Returns the node's own name for the interface that the configuration calls `name`. */
+const char *config_interface(const struct config_node *n, const char *name);
+/* Replaces the interface names in all resources and checks with those of the named node, if there is such a
+ * node. `c->text` and the digests do not change. Call this function at most once for a configuration. */
+void config_localize(struct config *c, const char *node);
+
+/* Validates both settings. Called by judge(). */
+void config_validate_local(struct tree *t, const struct config *c);

@@ -1,0 +1,119 @@
+/* Computes FNV-1a digests of the canonical configuration text, of the membership, and of each pool and
+ * virtual service. */
+#include "config/output/digest.h"
+
+#include "config/output/print_internal.h"
+#include "config/output/line_iterator.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define FNV64 14695981039346656037ULL
+
+static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
+{
+        for (size_t i = 0; i < n; i++)
+                hash = (hash ^ (uint8_t)text[i]) * 1099511628211ULL;
+        return hash;
+}
+
+/* Returns true if the value is the setting's default. The default for an alert's `on` setting is the list of
+ * events in ALERT_DEFAULT. */
+static bool is_default(const struct word *w, const char *value, size_t n)
+{
+        if (w->choices != alert_events)
+                return strlen(w->fallback) == n && memcmp(w->fallback, value, n) == 0;
+        for (size_t i = 0; ALERT_DEFAULT & 1U << i; i++) {
+                size_t length = strlen(w->choices[i]);
+                value += i ? 2 : 1; /* Skip "{" or ", ". */
+                if (strncmp(value, w->choices[i], length) != 0)
+                        return false;
+                value += length;
+        }
+        return *value == '}';
+}
+
+/* Adds one line of the canonical text to the hash. An unchanged file must keep its digest across releases, so
+ * a setting at its default value is hashed as the first release printed it (`at_first`). If the first release
+ * did not have the setting, the line is skipped. */
+static void add_line(void *user, const struct walk_line *line)
+{
+        uint64_t *hash = user;
+        const struct word *w = line->word;
+        size_t before = w ? (size_t)(line->value - line->text) : 0;
+
+        if (!w || !w->at_first || !is_default(w, line->value, line->length - before)) {
+                *hash = fnv64(*hash, line->text, line->length);
+        } else if (w->at_first[0]) {
+                *hash = fnv64(*hash, line->text, before);
+                *hash = fnv64(*hash, w->at_first, strlen(w->at_first));
+        } else {
+                return;
+        }
+        *hash = fnv64(*hash, "\n", 1);
+}
+
+static uint64_t digest_text(const char *text)
+{
+        uint64_t hash = FNV64;
+
+        walk(text, add_line, &hash);
+        return hash;
+}
+
+/* Computes a digest of each pool and virtual service from its printed form, so that thousands of them can be
+ * compared quickly. */
+static void digest_director(const struct config *c, struct config_director *d)
+{
+        char *text = NULL;
+        size_t size = 0;
+        FILE *to = open_memstream(&text, &size);
+
+        if (!to)
+                abort();
+        for (size_t i = 0; i < d->pool_count + d->virtual_count; i++) {
+                bool is_pool = i < d->pool_count;
+                (void)fseek(to, 0, SEEK_SET);
+                if (is_pool)
+                        print_pool(c, &d->pool[i], to);
+                else
+                        print_virtual(c, &d->virtual[i - d->pool_count], to);
+                fputc('\0', to);
+                fflush(to);
+                *(is_pool ? &d->pool[i].digest : &d->virtual[i - d->pool_count].digest) = digest_text(text);
+        }
+        fclose(to);
+        free(text);
+}
+
+static void digest_members(struct config *c)
+{
+        const char *arbiter = arbiter_kind_name(c->arbiter.kind);
+        uint64_t members = FNV64, vote = fnv64(FNV64, arbiter, strlen(arbiter));
+
+        for (size_t i = 0; i < c->node_count; i++)
+                members = fnv64(members, c->node[i].name, strlen(c->node[i].name) + 1);
+        members = fnv64(members, arbiter, strlen(arbiter));
+        /* Include the arbiter's disk, so that nodes that vote on different disks cannot form one cluster. */
+        members = fnv64(members, c->arbiter.device, strlen(c->arbiter.device));
+        c->members_digest = (uint32_t)(members ^ members >> 32);
+        vote = fnv64(vote, c->arbiter.device, strlen(c->arbiter.device));
+        c->arbiter_digest = (uint32_t)(vote ^ vote >> 32);
+}
+
+void digest(struct config *c)
+{
+        size_t size = 0;
+        FILE *to = open_memstream(&c->text, &size);
+
+        if (!to)
+                abort();
+        config_print(c, to);
+        fclose(to);
+        c->digest = digest_text(c->text);
+        digest_members(c);
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t r = 0; r < c->group[g].resource_count; r++)
+                        if (config_director_of(&c->group[g].resource[r]))
+                                digest_director(c, config_director_of(&c->group[g].resource[r]));
+}

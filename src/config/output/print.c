@@ -1,0 +1,136 @@
+/* Prints a configuration in its canonical form, from which the digest is computed. */
+#include "config/config.h"
+#include "config/output/print_internal.h"
+
+#include "base/text.h"
+#include "config/resource_type.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void print_checks(const struct config *c, const struct config_check *check, size_t count, FILE *to)
+{
+        for (size_t i = 0; i < count; i++) {
+                struct target from = {.object = (void *)&check[i], .config = c};
+                const char *kind = check_kind_name(check[i].kind);
+
+                fprintf(to, "    check %s {\n", kind);
+                print_words("check", kind, &from, "        ", to);
+                fputs("    }\n", to);
+        }
+}
+
+static void print_node(const struct config *c, const struct config_node *n, FILE *to)
+{
+        struct target from = {.object = (void *)n, .config = c};
+
+        fprintf(to, "node %s {\n", n->name);
+        print_words("node", NULL, &from, "    ", to);
+        print_checks(c, n->check, n->check_count, to);
+        fputs("}\n", to);
+}
+
+static void print_group(const struct config *c, const struct config_group *g, FILE *to)
+{
+        struct target from = {.object = (void *)g, .config = c};
+
+        fprintf(to, "\ngroup %s {\n", g->name);
+        print_words("group", NULL, &from, "    ", to);
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                const char *kind = resource_kind_name(r->kind);
+                from.object = (void *)r;
+                fprintf(to, "    %s ", kind);
+                quoted_print(r->name, to);
+                fputs(" {\n", to);
+                if (resource_type_of(r)->print)
+                        resource_type_of(r)->print(c, r, to);
+                else
+                        print_words(kind, NULL, &from, "        ", to);
+                fputs("    }\n", to);
+        }
+        print_checks(c, g->check, g->check_count, to);
+        fputs("}\n", to);
+}
+
+static void print_service(const struct config *c, const struct config_service *s, FILE *to)
+{
+        struct target from = {.object = (void *)s, .config = c};
+
+        fprintf(to, "    service %s {\n", s->name);
+        print_words("watch service", NULL, &from, "        ", to);
+        for (size_t i = 0; i < s->check_count; i++) {
+                fprintf(to, "        check %s {\n", check_kind_name(s->check[i].kind));
+                for (const char *line = s->check[i].text; line && *line; line += strcspn(line, "\n") + 1)
+                        fprintf(to, "            %.*s\n", (int)strcspn(line, "\n"), line);
+                fputs("        }\n", to);
+        }
+        fputs("    }\n", to);
+}
+
+static void print_watch(const struct config *c, const struct config_watch *w, FILE *to)
+{
+        struct target from = {.object = (void *)w, .config = c};
+
+        fprintf(to, "\nwatch %s {\n", w->name);
+        print_words("watch", NULL, &from, "    ", to);
+        for (size_t i = 0; i < w->service_count; i++)
+                print_service(c, &w->service[i], to);
+        fputs("}\n", to);
+}
+
+/* Prints a section without subsections: its heading, such as "node alpha {", its settings and the closing
+ * brace. */
+static void print_section(const struct config *c, const char *section, const char *kind, const char *title,
+                          const void *object, FILE *to)
+{
+        struct target from = {.object = (void *)object, .config = c};
+
+        fprintf(to, "%s%s%s {\n", section, title ? " " : "", title ? title : "");
+        print_words(section, kind, &from, "    ", to);
+        fputs("}\n", to);
+}
+
+void config_print(const struct config *c, FILE *to)
+{
+        const char *arbiter = arbiter_kind_name(c->arbiter.kind);
+
+        print_section(c, "cluster", NULL, c->cluster, c, to);
+        for (size_t i = 0; i < c->node_count; i++)
+                print_node(c, &c->node[i], to);
+        print_section(c, "arbiter", arbiter, arbiter, &c->arbiter, to);
+        if (c->watchdog.present)
+                print_section(c, "watchdog", NULL, NULL, &c->watchdog, to);
+        if (c->web.present)
+                print_section(c, "web", NULL, NULL, &c->web, to);
+        for (size_t i = 0; i < c->fence_count; i++)
+                print_section(c, "fence", NULL, c->fence[i].name, &c->fence[i], to);
+        for (size_t i = 0; i < c->group_count; i++)
+                print_group(c, &c->group[i], to);
+        for (size_t i = 0; i < c->watch_count; i++)
+                print_watch(c, &c->watch[i], to);
+        for (size_t i = 0; i < c->alert_count; i++) {
+                const char *kind = alert_kind_name(c->alert[i].kind);
+                fputs("\n", to);
+                print_section(c, "alert", kind, kind, &c->alert[i], to);
+        }
+}
+
+char *config_text_as_meant(const struct config *c)
+{
+        static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
+        char *text = strdup(c->text);
+
+        if (!text)
+                abort();
+        for (size_t i = 0; c->no_times && i < COUNT(times); i++) {
+                /* The cluster section is printed first, so the first match is its setting and not one of
+                 * another section. */
+                char *line = strstr(text, times[i]);
+                assert(line);
+                const char *next = strchr(line + 1, '\n');
+                memmove(line, next, strlen(next) + 1);
+        }
+        return text;
+}

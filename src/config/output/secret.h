@@ -1,0 +1,24 @@
+/* Masks the secrets in settings, because logs are sent to log servers and users paste their configuration
+ * when they ask for help. A secret is replaced with an unquoted ***, which the parser rejects, so that masked
+ * output cannot be loaded by accident. */
+#pragma once
+
+#include "config/value/url.h"
+#include "config/schema/schema.h"
+
+/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as word_text() formats it. The
+ * caller frees the result. */
+char *secret_hide(const struct word *w, const char *text);
+/* Like secret_hide(), but for a single raw value from the file, which may be invalid. */
+char *secret_open(const struct word *w, const char *value);
+/* Returns true if the name of a parameter suggests that its value is a secret. */
+bool secret_is_named(const char *name);
+/* Returns the value of an OCF agent's parameter with its secrets masked, including those within a list of
+ * options. The caller frees the result. */
+char *secret_parameter(const char *name, const char *value);
+/* Returns a masked copy of a word that a syntax error quotes. The word follows the value of `setting`, and
+ * may be the rest of that value. The caller frees the result. */
+char *secret_stray_word(const char *setting, const char *word);
+/* Registers each secret in the configuration with redact_add(), so that the secret is masked if another
+ * program prints it. */
+void secret_register(const struct config *c);

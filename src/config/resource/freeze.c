@@ -1,0 +1,64 @@
+/* Decides which groups and resources can be frozen (freeze.h). */
+#include "config/resource/freeze.h"
+
+#include "base/text.h"
+
+/* Returns an obstacle that does not depend on one particular resource, or NULL. */
+static const char *group_obstacle(const struct config_group *g)
+{
+        bool has_address = false, has_server = config_copy(g) != NULL;
+
+        for (size_t i = 0; i < g->resource_count; i++) {
+                has_address |= g->resource[i].kind == RESOURCE_ADDRESS;
+                has_server |= resource_type_of(&g->resource[i])->freeze == FREEZE_BY_CGROUP;
+        }
+        if (g->freeze_timeout.us == 0)
+                return "it has freeze-timeout = 0s";
+        if (g->everywhere)
+                return "it runs on all of its nodes (everywhere = yes)";
+        if (g->exclusive == EXCLUSIVE_DATA)
+                return "it has exclusive = data";
+        /* Without a virtual IP, clients connect to the node's own address. They would wait for a frozen server
+         * instead of being refused and trying the next node. */
+        if (!has_address)
+                return "it has no virtual IP";
+        return has_server ? NULL : "it has no service, process or database";
+}
+
+bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (resource_type_of(&g->resource[i])->freeze == FREEZE_IMPOSSIBLE) {
+                        text_format(text, size, "its resource %s is of type %s", g->resource[i].name,
+                                    resource_kind_name(g->resource[i].kind));
+                        return true;
+                }
+        const char *why = group_obstacle(g);
+        text_copy(text, size, why ? why : "");
+        return why != NULL;
+}
+
+bool config_group_freezes(const struct config_group *g)
+{
+        char why[256];
+
+        return !config_freeze_obstacle(g, why, sizeof(why));
+}
+
+bool config_sets_freeze_timeout(const struct config_group *g)
+{
+        return g->freeze_timeout.us != 0 && g->freeze_timeout.us != FREEZE_TIMEOUT_DEFAULT.us;
+}
+
+bool config_relies_on_freezing(const struct config_group *g)
+{
+        return config_sets_freeze_timeout(g) || (g->freeze_timeout.us != 0 && g->failover_delay.us != 0);
+}
+
+bool config_group_uses_epoch(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_PROCESS && !g->resource[i].process.resumable)
+                        return true;
+        return false;
+}

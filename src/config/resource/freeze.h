@@ -1,0 +1,22 @@
+/* Which groups and resources can be frozen instead of being stopped when a node loses its lease (setting
+ * `freeze-timeout`; docs/rules.md, rule 40). */
+#pragma once
+
+#include "config/config.h"
+#include "config/resource_type.h"
+
+#define FREEZE_TIMEOUT_DEFAULT span_s(45) /* as in schema/group.c */
+#define FREEZE_WEAK_ARBITER_TEXT                                                                             \
+        "it has a database, and an arbiter of type ping or none cannot rule out split brain"
+
+/* Returns whether the group is frozen when its node loses the lease. */
+bool config_group_freezes(const struct config_group *g);
+/* Returns whether the group's own settings or resources rule out freezing, and describes the cause in `text`. */
+bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size);
+/* Returns whether `freeze-timeout` is neither 0s nor the default. The default does not count even if the file
+ * states it, because the printed form of a configuration states all defaults. */
+bool config_sets_freeze_timeout(const struct config_group *g);
+/* Returns whether the group's settings show that the user expects the group to be frozen. */
+bool config_relies_on_freezing(const struct config_group *g);
+/* Returns whether a process of the group gets HAVEN_EPOCH, which it may use as a fencing token. */
+bool config_group_uses_epoch(const struct config_group *g);

@@ -1,0 +1,10 @@
+/* The setting `mac` of a virtual IP: a virtual MAC address that moves with it. */
+#pragma once
+
+#include "config/schema/schema.h"
+
+extern const struct value_type type_mac;
+
+bool config_has_mac(const struct config_resource *r);
+/* Validates the virtual MAC addresses of all groups. Called by judge(). */
+void config_validate_macs(struct tree *t, const struct config *c);

@@ -1,0 +1,169 @@
+/* Parses the exports and clients of an NFS server, and validates the server against the other resources. */
+#include "config/resource/nfs.h"
+
+#include "base/text.h"
+#include "config/validate/constraints.h"
+#include "config/strict.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+/* Value types. */
+
+/* Accepts only paths that can be written in the NFS server's own configuration file, which cannot represent a
+ * quote. */
+static int export_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        if (text[0] != '/' || strstr(text, "/../") || strstr(text, "//") || strpbrk(text, "\"'\\") ||
+            !text_is_clean(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/')) {
+                snprintf(why, size,
+                         "is not a valid export path; use an absolute path such as /srv/data, without "
+                         "quotes, backslashes or a trailing slash");
+                return -EINVAL;
+        }
+        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_exports = {"directories", export_set, list_put};
+
+static int client_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        struct ip ip;
+        uint8_t bits;
+
+        if (ip_parse(text, &ip) < 0 && ip_parse_prefix(text, &ip, &bits) < 0) {
+                snprintf(why, size,
+                         "is not a valid IP address or network; write, for example, 10.0.0.7 or 10.0.0.0/24");
+                return -EINVAL;
+        }
+        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_clients = {"addresses and networks", client_set, list_put};
+
+/* Validation. */
+
+static bool is_in(const char *path, const char *directory)
+{
+        size_t n = strlen(directory);
+
+        return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
+}
+
+/* Requires the exported directories and the clients' recovery state to be on storage that fails over with the
+ * group. Otherwise the new node would have different files, and clients would get "stale file handle"
+ * errors. */
+static void judge_places(struct tree *t, const struct config_group *g, const struct config_resource *r)
+{
+        const struct config_resource *disk = config_filesystem(g);
+
+        for (char **e = r->nfs.exports; e && *e; e++) {
+                bool moves = !disk;
+                for (size_t i = 0; i < g->resource_count && &g->resource[i] != r; i++)
+                        moves |= g->resource[i].kind == RESOURCE_FILESYSTEM && is_in(*e, g->resource[i].name);
+                if (!moves)
+                        tree_mistake(
+                                t, r->place,
+                                "nfs %s: export %s is not on a filesystem that group %s mounts before it starts "
+                                "the NFS server, so the exported files would differ between nodes; put a "
+                                "filesystem section that contains this directory before the nfs section",
+                                r->name, *e, g->name);
+                if (is_in(*e, "/run"))
+                        tree_mistake(
+                                t, r->place,
+                                "nfs %s: cannot export %s, because the NFS server has a private /run directory; "
+                                "export a directory outside /run",
+                                r->name, *e);
+        }
+        if (!disk && !r->nfs.state_directory[0] && g->node_count > 1)
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s: group %s has no filesystem on which to store the client recovery state; set "
+                        "'state' to a directory on storage that fails over with the group, such as "
+                        "/srv/data/.nfs",
+                        r->name, g->name);
+}
+
+/* Rejects an NFS server that listens on a virtual IP which comes later in the group. The address would not
+ * yet exist when the server starts. */
+static void judge_address_order(struct tree *t, const struct config_group *g, const struct config_resource *r)
+{
+        char address[IP_TEXT];
+
+        for (const struct config_resource *later = r + 1; strict() && later < g->resource + g->resource_count;
+             later++)
+                if (later->kind == RESOURCE_ADDRESS && r->nfs.ip.family &&
+                    ip_equal(&later->address.ip, &r->nfs.ip))
+                        tree_mistake(
+                                t, r->place,
+                                "nfs %s listens on %s, but group %s adds that virtual IP only after the NFS server "
+                                "has started; put the address section before the nfs section",
+                                r->name, ip_format(&r->nfs.ip, address), g->name);
+}
+
+static void judge_nfsv3(struct tree *t, const struct config_group *g, const struct config_resource *r)
+{
+        bool has_virtual_ip = false;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                has_virtual_ip |= g->resource[i].kind == RESOURCE_ADDRESS;
+        if (!has_virtual_ip)
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s: NFSv3 clients are asked to reclaim their locks from the group's virtual IP, but group %s has none; add an address section after the nfs section",
+                        r->name, g->name);
+        if (r->nfs.ip.family)
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s: 'address' cannot be combined with 'nfsv3', because rpc.statd must reach the server on the loopback interface; remove 'address', and restrict access with 'clients'",
+                        r->name);
+}
+
+/* Rejects two servers that can run on the same node and would compete for a port or for NFSv3. */
+static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
+                       const struct config_group *g, const struct config_resource *r)
+{
+        bool apart = o->nfs.ip.family && r->nfs.ip.family && !ip_equal(&o->nfs.ip, &r->nfs.ip);
+
+        if (o->nfs.nfsv3 && r->nfs.nfsv3 && judge_share_a_node(og, g))
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s and nfs %s of group %s could run on the same node, but a node can run only one NFSv3 server; list all exports in one nfs section, or remove 'nfsv3' from one of them",
+                        r->name, o->name, og->name);
+        else if (o->nfs.port == r->nfs.port && !apart && (o->nfs.nfsv3 || r->nfs.nfsv3) &&
+                 judge_share_a_node(og, g))
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s and nfs %s of group %s could run on the same node, and a server with 'nfsv3' listens on port %d of all addresses; set another 'port' in one of them",
+                        r->name, o->name, og->name, r->nfs.port);
+        else if (o->nfs.port == r->nfs.port && !apart && judge_share_a_node(og, g))
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s and nfs %s of group %s could run on the same node, and both listen on port %d; "
+                        "in each nfs section, set 'address' to the virtual IP of its group, and define that "
+                        "virtual IP before the nfs section",
+                        r->name, o->name, og->name, r->nfs.port);
+}
+
+static void judge_one(struct tree *t, const struct config *c, size_t group, size_t resource)
+{
+        const struct config_resource *r = &c->group[group].resource[resource];
+
+        judge_places(t, &c->group[group], r);
+        judge_address_order(t, &c->group[group], r);
+        if (r->nfs.nfsv3)
+                judge_nfsv3(t, &c->group[group], r);
+        for (size_t g = 0; g <= group; g++)
+                for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)
+                        if (c->group[g].resource[i].kind == RESOURCE_NFS)
+                                judge_pair(t, &c->group[g], &c->group[g].resource[i], &c->group[group], r);
+}
+
+void judge_nfs(struct tree *t, const struct config *c)
+{
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (c->group[g].resource[i].kind == RESOURCE_NFS)
+                                judge_one(t, c, g, i);
+}

@@ -1,0 +1,14 @@
+/* The database settings that make a node's replica asynchronous, delayed or never promoted. */
+#pragma once
+
+#include "config/config.h"
+#include "config/schema/schema.h"
+
+/* Value types for `asynchronous`, `delay`, `never-promote` and `synchronous-strict`. The first three fill the
+ * array `replica` in the settings of a database. All four print nothing when the setting has its default
+ * value. */
+extern const struct value_type type_asynchronous, type_delays, type_never_promote, type_later_bool;
+
+/* Returns the effective settings for one node. A delayed replica is asynchronous, and an asynchronous one is
+ * never promoted. All members are zero for an ordinary replica. */
+struct config_replica config_replica_on(const struct config_resource *database, const char *node);

@@ -1,0 +1,250 @@
+/* Validates the group settings `with`, `apart`, `after` and `everywhere`, and calls the other validations of
+ * placement. Called by judge(). */
+#include "config/validate/constraints.h"
+
+#include "base/text.h"
+#include "config/validate/failure_actions.h"
+#include "config/validate/freeze.h"
+#include "config/validate/live_migration.h"
+#include "config/validate/read_replicas.h"
+#include "config/validate/capacity.h"
+#include "config/cluster_settings.h"
+#include "config/schema/schema.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+bool judge_share_a_node(const struct config_group *a, const struct config_group *b)
+{
+        for (size_t i = 0; i < a->node_count; i++)
+                if (memchr(b->node, a->node[i], b->node_count))
+                        return true;
+        return false;
+}
+
+struct config_place judge_place(const struct tree *t, const struct config_group *g, const char *word)
+{
+        for (size_t i = 0; i < t->root->child_count; i++) {
+                const struct entry *e = t->root->child[i];
+                if (e->place.file != g->place.file || e->place.line != g->place.line)
+                        continue;
+                const struct entry *w = entry_find(e, word);
+                return w ? w->place : g->place;
+        }
+        return g->place;
+}
+
+static bool is_listed(const struct cluster_group *g, uint8_t node)
+{
+        return memchr(g->node, node, g->node_count) != NULL;
+}
+
+/* Group names. */
+
+void judge_names(struct tree *t, const struct config *c, const struct config_group *g, const char *word,
+                 char *const *names)
+{
+        const char *known[GROUPS_MAX];
+
+        for (size_t i = 0; i < c->group_count; i++)
+                known[i] = c->group[i].name;
+        for (; names && *names; names++) {
+                if (config_find_group(c, *names) >= 0)
+                        continue;
+                const char *meant = nearest(*names, known, c->group_count);
+                tree_mistake(t, judge_place(t, g, word),
+                             "group %s: the '%s' setting refers to the unknown group '%s'%s%s%s", g->name,
+                             word, *names, meant ? "; did you mean " : "", meant ? meant : "",
+                             meant ? "?" : "");
+        }
+}
+
+static bool is_among(char *const *names, const char *name)
+{
+        for (; names && *names; names++)
+                if (strcmp(*names, name) == 0)
+                        return true;
+        return false;
+}
+
+/* Reports unknown groups in `after`. That list also contains the groups from `restart-with`, so each error
+ * names the setting in which the user wrote the group. */
+static void judge_after_names(struct tree *t, const struct config *c, const struct config_group *g)
+{
+        for (char *const *name = g->after; name && *name; name++)
+                judge_names(t, c, g, is_among(g->restart_with, *name) ? "restart-with" : "after",
+                            (char *const[]){*name, NULL});
+}
+
+/* The settings `with` and `apart`. */
+
+static void judge_with(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
+{
+        const struct config_group *group = &c->group[g];
+        struct config_place place = judge_place(t, group, "with");
+        const struct cluster_group *own = &s->group[g];
+        for (char *const *name = group->apart; name && *name; name++) {
+                int o = config_find_group(c, *name);
+                if (o >= 0 && own->with & 1ULL << o)
+                        tree_mistake(
+                                t, judge_place(t, group, "apart"),
+                                "group %s has contradictory constraints: it must run on the same node as "
+                                "group %s ('with', directly or through other groups) and also on a different "
+                                "node ('apart'); remove one of the constraints",
+                                group->name, *name);
+        }
+        for (uint8_t o = 0; own->follows && o < s->group_count; o++) {
+                bool shared = false;
+                if (!(own->with & 1ULL << o))
+                        continue;
+                for (uint8_t i = 0; i < own->node_count; i++)
+                        shared |= is_listed(&s->group[o], own->node[i]);
+                if (!shared)
+                        tree_mistake(
+                                t, place,
+                                "group %s must run with group %s, but they have no node in common; add the same "
+                                "node to the 'nodes' setting of both groups",
+                                group->name, c->group[o].name);
+        }
+        for (uint64_t company = own->company; company; company &= company - 1) {
+                const struct cluster_group *o = &s->group[__builtin_ctzll(company)];
+                for (uint8_t i = 0; i < own->node_count; i++)
+                        if (!is_listed(o, own->node[i]))
+                                tree_mistake(
+                                        t, place,
+                                        "group %s must run with group %s, which is not allowed to run on node %s; add "
+                                        "that node to the second group's 'nodes' setting, or remove it from the first "
+                                        "group's",
+                                        group->name, o->name, s->node_name[own->node[i]]);
+        }
+}
+
+static void judge_apart(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
+{
+        const struct cluster_group *own = &s->group[g];
+
+        for (uint64_t apart = own->apart >> g << g; apart; apart &= apart - 1) {
+                uint8_t o = (uint8_t)__builtin_ctzll(apart);
+                if (own->node_count == 1 && s->group[o].node_count == 1 &&
+                    own->node[0] == s->group[o].node[0])
+                        tree_mistake(
+                                t, judge_place(t, &c->group[g], "apart"),
+                                "groups %s and %s must run on different nodes ('apart'), but both are "
+                                "limited to the same node; add another node to the 'nodes' setting of one of "
+                                "the groups",
+                                own->name, s->group[o].name);
+        }
+}
+
+/* The setting `after`. */
+
+struct circle {
+        const struct cluster_settings *s;
+        uint8_t path[GROUPS_MAX];
+        size_t length;
+        uint64_t seen;
+};
+
+/* Searches depth-first along `after` for a way back to `root`. Returns true if there is a cycle, which `path`
+ * then holds. */
+static bool find_circle(struct circle *c, uint8_t root, uint8_t g)
+{
+        c->path[c->length++] = g;
+        for (uint64_t after = c->s->group[g].after; after; after &= after - 1) {
+                uint8_t next = (uint8_t)__builtin_ctzll(after);
+                if (next == root)
+                        return true;
+                if (c->seen & 1ULL << next)
+                        continue;
+                c->seen |= 1ULL << next;
+                if (find_circle(c, root, next))
+                        return true;
+        }
+        c->length--;
+        return false;
+}
+
+/* Reports a cycle in the start order. Each cycle is reported once, for its alphabetically first group. */
+static void judge_after(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
+{
+        struct circle circle = {.s = s, .seen = 1ULL << g};
+        char text[256];
+        size_t n = 0;
+
+        if (!find_circle(&circle, g, g))
+                return;
+        for (size_t i = 0; i < circle.length; i++)
+                if (circle.path[i] < g)
+                        return;
+        for (size_t i = 1; i < circle.length && n < sizeof(text); i++)
+                n += (size_t)snprintf(text + n, sizeof(text) - n, "%s, which starts after ",
+                                      c->group[circle.path[i]].name);
+        text[n < sizeof(text) ? n : sizeof(text) - 1] = '\0';
+        tree_mistake(t, judge_place(t, &c->group[g], "after"),
+                     "circular start order: group %s starts after %s%s; remove one of the 'after' settings",
+                     c->group[g].name, n ? text : "", c->group[g].name);
+}
+
+/* The setting `everywhere`. */
+
+static void judge_everywhere(struct tree *t, const struct config *c, const struct cluster_settings *s,
+                             uint8_t g)
+{
+        const struct config_group *group = &c->group[g];
+
+        if (!group->everywhere)
+                return;
+        for (size_t i = 0; i < group->resource_count; i++)
+                if (group->resource[i].kind == RESOURCE_ADDRESS)
+                        tree_mistake(
+                                t, group->resource[i].place,
+                                "address %s: a virtual IP can be active on only one node, but group %s runs on "
+                                "all of its nodes (everywhere = yes); move the address to a separate group, and "
+                                "set with = {%s} in that group; in a routed network, use an 'anycast' resource "
+                                "to serve one address from all nodes",
+                                group->resource[i].name, group->name, group->name);
+        if (group->exclusive == EXCLUSIVE_DATA)
+                tree_mistake(t, judge_place(t, group, "exclusive"),
+                             "group %s: exclusive = data lets the group run on only one node at a time, "
+                             "whereas everywhere = yes runs it on all of its nodes; remove one of the two "
+                             "settings",
+                             group->name);
+        if (s->group[g].follows)
+                tree_mistake(
+                        t, judge_place(t, group, "with"),
+                        "group %s runs on all of its nodes (everywhere = yes), so its 'with' setting "
+                        "cannot tie it to the node of group %s; remove that setting, and set with = {%s} "
+                        "in group %s instead",
+                        group->name, group->with[0], group->name, group->with[0]);
+        if (s->group[g].apart)
+                tree_mistake(
+                        t, judge_place(t, group, "apart"),
+                        "group %s runs on all of its nodes (everywhere = yes), so 'apart' cannot keep it away from group %s; remove the 'apart' setting. To separate the two groups, give them 'nodes' lists that have no node in common",
+                        group->name, c->group[__builtin_ctzll(s->group[g].apart)].name);
+}
+
+void judge_company(struct tree *t, const struct config *c)
+{
+        struct cluster_settings *s = memory_new(1, sizeof(*s));
+
+        settings_groups(c, s);
+        if (!t->cut_short) {
+                judge_room(t, c, s);
+                for (uint8_t g = 0; g < s->group_count; g++) {
+                        const struct config_group *group = &c->group[g];
+                        judge_names(t, c, group, "with", group->with);
+                        judge_names(t, c, group, "apart", group->apart);
+                        judge_after_names(t, c, group);
+                        judge_with(t, c, s, g);
+                        judge_apart(t, c, s, g);
+                        judge_after(t, c, s, g);
+                        judge_everywhere(t, c, s, g);
+                        judge_reading(t, c, s, g);
+                        judge_failure(t, c, group);
+                        judge_freeze(t, c, s, g);
+                        judge_migration(t, c, group);
+                        judge_instances(t, c, group);
+                }
+        }
+        free(s);
+}

@@ -1,0 +1,11 @@
+/* Validates the load balancing configuration. Called by judge(). */
+#pragma once
+
+#include "config/parser/syntax_tree.h"
+
+/* Maximum number of real servers per virtual service with backend = nft, including the fallback server. This
+ * is one less than the number of slots over which resource/director/nft/slots.h distributes the connections. */
+#define NFT_SERVERS_MAX        1023
+#define NFT_HASHED_SERVERS_MAX 508 /* With the schedulers sh and mh. */
+
+void judge_directors(struct tree *t, const struct config *c);

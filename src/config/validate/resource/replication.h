@@ -1,0 +1,7 @@
+/* Validates replicated databases and DRBD resources. Rejects configurations that cannot give the replication
+ * guarantees, and warns if the guarantees are weaker than the user may expect. */
+#pragma once
+
+#include "config/parser/syntax_tree.h"
+
+void judge_copies(struct tree *t, const struct config *c);

@@ -1,0 +1,88 @@
+/* The value type for lists of local users and groups, such as "alice", "@ops", "1000", "@1000" and
+ * "everybody". */
+#include "config/schema/schema.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ID_MAX 4294967294LL /* The kernel reserves the next value, (uid_t)-1, to mean "none". */
+
+/* Returns the user's ID, or -1. Reads only /etc/passwd, so that a hung directory service cannot keep havend
+ * from loading its configuration. */
+static int64_t user_id(const char *name)
+{
+        FILE *file = fopen("/etc/passwd", "re");
+        const struct passwd *p = NULL;
+
+        while (file && (p = fgetpwent(file)) && strcmp(p->pw_name, name) != 0)
+                continue;
+        int64_t id = p ? (int64_t)p->pw_uid : -1;
+        if (file)
+                fclose(file);
+        return id;
+}
+
+static int64_t group_id(const char *name)
+{
+        FILE *file = fopen("/etc/group", "re");
+        const struct group *g = NULL;
+
+        while (file && (g = fgetgrent(file)) && strcmp(g->gr_name, name) != 0)
+                continue;
+        int64_t id = g ? (int64_t)g->gr_gid : -1;
+        if (file)
+                fclose(file);
+        return id;
+}
+
+static int people_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        size_t *count = (size_t *)((char *)to->object + w->count_offset);
+        struct config_person *list = FIELD(struct config_person, w, to), *p = &list[*count];
+        const char *name = text + (text[0] == '@');
+
+        if (name[0] == '\0' || name[0] == '-' || strpbrk(name, "@/: \t") || !text_is_clean(name) ||
+            strlen(text) >= sizeof(p->name)) {
+                snprintf(why, size, "is not a valid user or group; write USER, @GROUP, UID or @GID");
+                return -EINVAL;
+        }
+        if (strcmp(text, PEOPLE_ALL) == 0 && strcmp(w->name, "operators") == 0) {
+                snprintf(
+                        why, size,
+                        "is not allowed, because it would let every user control the cluster; list specific users or groups");
+                return -EINVAL;
+        }
+        for (size_t i = 0; i < *count; i++)
+                if (strcmp(list[i].name, text) == 0) {
+                        snprintf(why, size, "is listed twice");
+                        return -EINVAL;
+                }
+        if (*count == PEOPLE_MAX) {
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         PEOPLE_MAX);
+                return -EINVAL;
+        }
+        text_copy(p->name, sizeof(p->name), text);
+        if (name[strspn(name, "0123456789")] == '\0')
+                p->id = atoll(name) <= ID_MAX ? atoll(name) : -1;
+        else
+                p->id = text[0] == '@' ? group_id(name) : user_id(name);
+        ++*count;
+        return 0;
+}
+
+static void people_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
+
+        for (size_t i = 0; i < count; i++)
+                texts_add(to, "%s", FIELD(struct config_person, w, from)[i].name);
+}
+
+const struct value_type type_people = {"users and groups", people_set, people_put};

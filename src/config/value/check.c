@@ -1,0 +1,460 @@
+/* The value types for the settings of health checks, a few of which other sections use too. Strings are
+ * allocated, and belong to the check. */
+#include "config/schema/schema.h"
+
+#include "base/perl_regex.h"
+#include "base/text.h"
+#include "config/parser/unicode.h"
+#include "config/strict.h"
+#include "config/value/url.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <regex.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BYTES_MAX (1LL << 50)
+
+/* Stores an allocated copy of the string. An empty string is stored as NULL. */
+static int string_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        char **field = FIELD(char *, w, to);
+
+        if (strlen(text) >= (size_t)w->most) {
+                snprintf(why, size, "is longer than %lld characters", (long long)w->most - 1);
+                return -EINVAL;
+        }
+        free(*field);
+        *field = text[0] == '\0' ? NULL : memory_text(text);
+        return 0;
+}
+
+static void string_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        const char *text = *FIELD(char *, w, from);
+
+        if (text)
+                texts_add(to, "%s", text);
+}
+
+static void string_drop(const struct word *w, const struct target *of)
+{
+        char **field = FIELD(char *, w, of);
+
+        free(*field);
+        *field = NULL;
+}
+
+const struct value_type type_string = {"a string", string_set, string_put, string_drop};
+
+/* Returns true if the URL has a valid scheme and host, and no spaces. The rest of the URL is validated by
+ * libcurl in the helper process that uses it. Loading libcurl into this process only for validation is not
+ * worthwhile. */
+static bool url_is_good(const char *text, char *why, size_t size)
+{
+        size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
+        size_t authority = strcspn(text + scheme, "/?#");
+        const char *at = memrchr(text + scheme, '@', authority), *host = at ? at + 1 : text + scheme;
+        size_t n = (size_t)(text + scheme + authority - host);
+        char trap[TRAP_TEXT];
+
+        if (scheme == 0)
+                snprintf(why, size, "is not a valid URL; start it with http:// or https://");
+        else if (n == 0 || host[0] == ':' || at == text + scheme)
+                snprintf(why, size, "has no host; write, for example, http://10.0.0.111/");
+        else if (!url_host_is_valid(text + scheme, why, size))
+                return false;
+        else if (strpbrk(text, " \t"))
+                snprintf(why, size, "contains a space; write %%20 instead");
+        else if (strict() && text_misleads(text, trap))
+                snprintf(why, size, "contains a misleading character: %s", trap);
+        else
+                return true;
+        return false;
+}
+
+static int url_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        return url_is_good(text, why, size) ? type_text.set(w, to, text, why, size) : -EINVAL;
+}
+
+static void url_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        type_text.put(w, from, to);
+}
+
+const struct value_type type_url = {"a URL", url_set, url_put, NULL};
+
+static int own_url_set(const struct word *w, const struct target *to, const char *text, char *why,
+                       size_t size)
+{
+        return url_is_good(text, why, size) ? string_set(w, to, text, why, size) : -EINVAL;
+}
+
+const struct value_type type_own_url = {"a URL", own_url_set, string_put, string_drop};
+
+/* Returns false if the repetition counts are too large. glibc expands x{n}, so nested or large counts can
+ * exhaust memory. */
+static bool regex_is_modest(const char *text)
+{
+        long product = 1;
+
+        for (const char *c = text; (c = strchr(c, '{')); c++) {
+                for (const char *n = c + 1; *n && *n != '}'; n++) {
+                        if (!isdigit((unsigned char)*n))
+                                continue;
+                        char *end;
+                        long bound = strtol(n, &end, 10);
+                        if (bound > 1000)
+                                return false;
+                        product *= bound > 1 ? bound : 1;
+                        if (product > 1000)
+                                return false;
+                        n = end - 1;
+                }
+        }
+        return true;
+}
+
+/* Validates and stores a Perl-compatible expression, which perl_is() has recognized by its prefix. */
+static int perl_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        char message[160];
+        struct perl *perl = perl_new(text, message, sizeof(message));
+
+        if (!perl) {
+                text_format(why, size, "is not a valid Perl regular expression: %s", message);
+                return -EINVAL;
+        }
+        perl_free(perl);
+        return string_set(w, to, text, why, size);
+}
+
+static int pattern_set(const struct word *w, const struct target *to, const char *text, char *why,
+                       size_t size)
+{
+        char message[128];
+        regex_t regex;
+
+        if (strlen(text) >= (size_t)w->most)
+                return string_set(w, to, text, why, size);
+        if (perl_is(text))
+                return perl_set(w, to, text, why, size);
+        if (!regex_is_modest(text)) {
+                snprintf(why, size,
+                         "has {...} counts that expand to more than 1000 repetitions; use smaller counts, "
+                         "or use * or + instead");
+                return -EINVAL;
+        }
+        int r = regcomp(&regex, text, REG_EXTENDED | REG_NOSUB);
+        if (r != 0) {
+                regerror(r, &regex, message, sizeof(message));
+                snprintf(why, size, "is not a valid regular expression: %s", message);
+                return -EINVAL;
+        }
+        regfree(&regex);
+        return string_set(w, to, text, why, size);
+}
+
+const struct value_type type_pattern = {"a regular expression", pattern_set, string_put, string_drop};
+
+static int statuses_set(const struct word *w, const struct target *to, const char *text, char *why,
+                        size_t size)
+{
+        struct status_ranges *s = FIELD(struct status_ranges, w, to);
+        int from = 0, last = 0, used = 0;
+
+        if (sscanf(text, "%3d-%3d%n", &from, &last, &used) != 2 || text[used] != '\0') {
+                used = 0;
+                if (sscanf(text, "%3d%n", &from, &used) != 1 || text[used] != '\0')
+                        from = 0;
+                last = from;
+        }
+        if (from < 100 || last > 599 || from > last) {
+                snprintf(why, size,
+                         "is not a valid status code or range; use codes from 100 to 599, such as 200 or "
+                         "200-399");
+                return -EINVAL;
+        }
+        if (s->count == STATUS_RANGES_MAX) {
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         STATUS_RANGES_MAX);
+                return -EINVAL;
+        }
+        s->range[s->count].from = (uint16_t)from;
+        s->range[s->count++].to = (uint16_t)last;
+        return 0;
+}
+
+static void statuses_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        const struct status_ranges *s = FIELD(struct status_ranges, w, from);
+
+        for (size_t i = 0; i < s->count; i++)
+                if (s->range[i].from == s->range[i].to)
+                        texts_add(to, "%u", s->range[i].from);
+                else
+                        texts_add(to, "%u-%u", s->range[i].from, s->range[i].to);
+}
+
+const struct value_type type_statuses = {"status codes", statuses_set, statuses_put, NULL};
+
+/* Lists of strings, which are NULL-terminated, or NULL if empty. */
+
+static void list_drop(const struct word *w, const struct target *of)
+{
+        char ***list = FIELD(char **, w, of);
+
+        for (char **text = *list; text && *text; text++)
+                free(*text);
+        free(*list);
+        *list = NULL;
+}
+
+/* Validates an HTTP header and adds it to the list. The field name must be a token (RFC 9110, section 5.1).
+ * The value must not contain control characters, which could start another header line. */
+static int header_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        size_t name = strcspn(text, ":");
+        bool bad = name == 0 || text[name] != ':' || strlen(text) > 512;
+
+        for (size_t i = 0; text[i]; i++) {
+                unsigned char c = (unsigned char)text[i];
+                bad |= i < name ? !isalnum(c) && !strchr("!#$%&'*+-.^_`|~", c) : c < ' ' && c != '\t';
+        }
+        if (bad) {
+                snprintf(why, size, "is not a valid HTTP header; write \"Name: value\"");
+                return -EINVAL;
+        }
+        if (strict() && strcmp(w->section, "alert webhook") == 0 &&
+            (strncasecmp(text, "Content-Length:", 15) == 0 ||
+             strncasecmp(text, "Transfer-Encoding:", 18) == 0)) {
+                snprintf(why, size,
+                         "is a header that haven sets automatically; remove the header from the "
+                         "list");
+                return -EINVAL;
+        }
+        return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_headers = {"headers", header_set, list_put, list_drop};
+
+static int answer_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        if (text[0] == '\0' || strlen(text) > 255) {
+                snprintf(why, size,
+                         "is empty or too long; an expected DNS answer must have 1 to 255 characters");
+                return -EINVAL;
+        }
+        return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_answers = {"answers", answer_set, list_put, list_drop};
+
+/* Returns true if `text` is a host name according to RFC 1123, section 2.1. '_' is allowed too, because some
+ * real names contain it. The last label must not be a number. A trailing dot marks a fully qualified name. */
+static bool is_host_name(const char *text)
+{
+        size_t part = 0, n = strlen(text), whole = n > 1 && text[n - 1] == '.';
+        const char *last = memrchr(text, '.', n - whole);
+
+        for (const char *c = text; c < text + n - whole; c++) {
+                bool sign = *c == '-' || *c == '_';
+                if (*c == '.' ? part == 0 : !isalnum((unsigned char)*c) && !(sign && part > 0))
+                        return false;
+                part = *c == '.' ? 0 : part + 1;
+                if (part > 63)
+                        return false;
+        }
+        last = last ? last + 1 : text;
+        return part > 0 && strlen(text) <= 253 && last[strspn(last, "0123456789")] != '\0';
+}
+
+/* Stores an IP address in the check's `ip`, or a host name in its `host`. */
+static int host_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        struct config_check *c = to->object;
+
+        if (is_host_name(text)) {
+                free(c->host);
+                c->host = memory_text(text);
+                c->ip = (struct ip){0};
+                return 0;
+        }
+        if (type_ip.set(w, to, text, why, size) == 0) {
+                free(c->host);
+                c->host = NULL;
+                return 0;
+        }
+        if (!strchr(text, '/'))
+                snprintf(why, size,
+                         "is not a valid IP address or host name; write, for example, 10.0.0.1, 2001:db8::1 "
+                         "or db.example.org");
+        return -EINVAL;
+}
+
+static void host_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        const struct config_check *c = from->object;
+
+        if (c->host)
+                texts_add(to, "%s", c->host);
+        else
+                type_ip.put(w, from, to);
+}
+
+static void host_drop(const struct word *w, const struct target *of)
+{
+        struct config_check *c = of->object;
+
+        free(c->host);
+        c->host = NULL;
+}
+
+const struct value_type type_host = {"an IP address", host_set, host_put, host_drop};
+
+/* The host is passed to a command as an argument, so it must not look like an option. */
+static int hostname_set(const struct word *w, const struct target *to, const char *text, char *why,
+                        size_t size)
+{
+        bool bad = text[0] == '\0' || text[0] == '-' || strlen(text) > 253;
+
+        for (const char *c = text; *c; c++)
+                bad |= isspace((unsigned char)*c) || iscntrl((unsigned char)*c);
+        if (bad) {
+                snprintf(
+                        why, size,
+                        "is not a valid host name or IP address; write, for example, www.example.org or 10.0.0.1");
+                return -EINVAL;
+        }
+        return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_hostnames = {"hosts", hostname_set, list_put, list_drop};
+
+static int file_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        if (text[0] != '/') {
+                snprintf(why, size, "is not an absolute path; start it with '/'");
+                return -EINVAL;
+        }
+        return string_set(w, to, text, why, size);
+}
+
+const struct value_type type_file = {"a path", file_set, string_put, string_drop};
+
+/* Like type_device in basic.c, but stores an allocated string. */
+static int interface_set(const struct word *w, const struct target *to, const char *text, char *why,
+                         size_t size)
+{
+        if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
+                snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
+                return -EINVAL;
+        }
+        return string_set(w, to, text, why, size);
+}
+
+const struct value_type type_interface = {"an interface name", interface_set, string_put, string_drop};
+
+/* The value is sent in a line-based protocol, so it must not contain control characters that could start
+ * another line. */
+static int line_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        for (const char *c = text; *c; c++)
+                if (iscntrl((unsigned char)*c)) {
+                        snprintf(why, size, "contains a control character; remove that character");
+                        return -EINVAL;
+                }
+        return string_set(w, to, text, why, size);
+}
+
+const struct value_type type_line = {"a string", line_set, string_put, string_drop};
+
+/* In a request, the URI is delimited by spaces or by <>, so it must not contain them (RFC 3261, section
+ * 25.1). */
+static int sip_uri_set(const struct word *w, const struct target *to, const char *text, char *why,
+                       size_t size)
+{
+        bool bad = strncmp(text, "sip:", 4) != 0 && strncmp(text, "sips:", 5) != 0;
+
+        for (const char *c = text; *c; c++)
+                bad |= !isgraph((unsigned char)*c) || strchr("<>\"", *c);
+        if (bad) {
+                snprintf(why, size, "is not a valid SIP URI; write, for example, sip:user@example.org");
+                return -EINVAL;
+        }
+        return string_set(w, to, text, why, size);
+}
+
+const struct value_type type_sip_uri = {"a SIP URI", sip_uri_set, string_put, string_drop};
+
+static const char byte_units[] = "KMGT"; /* Each unit is 1024 times the previous one. */
+
+static int bytes_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        const char *end = text + strspn(text, "0123456789"),
+                   *unit = *end ? strchr(byte_units, toupper(*end)) : NULL;
+        int shift = unit ? 10 * (int)(unit - byte_units + 1) : 0;
+        size_t digits = (size_t)(end - text);
+        int64_t n = digits > 0 && digits <= 15 ? strtoll(text, NULL, 10) : -1;
+
+        if (n < 0 || (*end && (!unit || end[1])) || n > BYTES_MAX >> shift) {
+                snprintf(why, size, "is not a valid size; write, for example, 500M or 20G (at most 1024T)");
+                return -EINVAL;
+        }
+        *FIELD(int64_t, w, to) = n << shift;
+        return 0;
+}
+
+static void bytes_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        int64_t n = *FIELD(int64_t, w, from);
+        const char *unit = byte_units;
+
+        if (n == 0 || n % 1024) {
+                texts_add(to, "%lld", (long long)n);
+                return;
+        }
+        for (n /= 1024; n % 1024 == 0 && unit[1]; n /= 1024)
+                unit++;
+        texts_add(to, "%lld%c", (long long)n, *unit);
+}
+
+const struct value_type type_bytes = {"a number of bytes", bytes_set, bytes_put};
+
+/* Parses `penalty` like any integer. The setting has its own type only so that penalty_put() can omit the
+ * default 0, because `penalty` is valid only in the checks of nodes. */
+static int penalty_set(const struct word *w, const struct target *to, const char *text, char *why,
+                       size_t size)
+{
+        return type_int.set(w, to, text, why, size);
+}
+
+static void penalty_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        if (*FIELD(int, w, from))
+                type_int.put(w, from, to);
+}
+
+const struct value_type type_penalty = {"a number", penalty_set, penalty_put};
+
+static int digest_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        size_t n = strspn(text, "0123456789abcdefABCDEF");
+
+        if (text[n] != '\0' || (n != 0 && n != 32 && n != 64)) {
+                snprintf(
+                        why, size,
+                        "is not a valid digest; use the 64 hexadecimal digits that sha256sum prints, or the 32 "
+                        "that md5sum prints");
+                return -EINVAL;
+        }
+        int error = string_set(w, to, text, why, size);
+        for (char *c = *FIELD(char *, w, to); c && *c; c++)
+                *c = (char)tolower((unsigned char)*c);
+        return error;
+}
+
+const struct value_type type_digest = {"a digest", digest_set, string_put, string_drop};

@@ -1,0 +1,247 @@
+/* The value types for the settings of watches and alerts. */
+#include "config/schema/schema.h"
+
+#include "base/text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define OTHER(type, w, to) ((type *)(void *)((char *)(to)->object + (w)->count_offset))
+
+/* Accepts only hosts that are safe in a URL, in a program's argument, and after the '@' in
+ * WATCH:SERVICE@HOST. */
+static int hosts_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        size_t n = 0;
+
+        while (isalnum((unsigned char)text[n]) || (n > 0 && text[n] != '\0' && strchr(".-_", text[n])) ||
+               text[n] == ':')
+                n++;
+        if (text[n] != '\0' || n == 0 || n > 63) {
+                snprintf(why, size,
+                         "is not a valid host; use an IP address or a host name of at most 63 characters");
+                return -EINVAL;
+        }
+        struct ip ip;
+        bool in_numbers = strchr(text, ':') || text[strspn(text, "0123456789.")] == '\0';
+        if (in_numbers && ip_parse(text, &ip) < 0) {
+                snprintf(why, size,
+                         strchr(text, ':') && strchr(text, ':') == strrchr(text, ':')
+                                 ? "includes a port; remove the port from the host, and set the port in the "
+                                   "check section, as in port = 80"
+                                 : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
+                return -EINVAL;
+        }
+        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_hosts = {"hosts", hosts_set, list_put};
+
+#define TEXTS_MAX 64
+
+static int texts_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        if (text[0] == '\0' || strlen(text) >= (size_t)w->most) {
+                snprintf(why, size, "is empty or longer than %lld characters", (long long)w->most - 1);
+                return -EINVAL;
+        }
+        return list_add_once(FIELD(char **, w, to), text, TEXTS_MAX, why, size);
+}
+
+const struct value_type type_texts = {"texts", texts_set, list_put};
+
+static int names_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        if (!text_is_name(text) || strlen(text) >= NAME_SIZE) {
+                snprintf(why, size, "is not a valid name; use up to %d letters, digits, '.', '_' and '-'",
+                         NAME_SIZE - 1);
+                return -EINVAL;
+        }
+        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+}
+
+const struct value_type type_names = {"names", names_set, list_put};
+
+/* Stores a reference to a monitored service. validate/watch.c verifies that the service exists, once all watches
+ * have been read. */
+static int watched_set(const struct word *w, const struct target *to, const char *text, char *why,
+                       size_t size)
+{
+        const char *colon = strchr(text, ':');
+
+        if (!colon || colon == text || colon[1] == '\0' || colon[1] == '@' || strlen(text) >= 160) {
+                snprintf(why, size,
+                         "is not a valid service reference; write WATCH:SERVICE or WATCH:SERVICE@HOST");
+                return -EINVAL;
+        }
+        return list_add_once(FIELD(char **, w, to), text, TEXTS_MAX, why, size);
+}
+
+const struct value_type type_watched = {"watched services", watched_set, list_put};
+
+static int periods_set(const struct word *w, const struct target *to, const char *text, char *why,
+                       size_t size)
+{
+        size_t *count = OTHER(size_t, w, to);
+
+        if (*count == PERIODS_MAX) {
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         PERIODS_MAX);
+                return -EINVAL;
+        }
+        int error = period_parse(text, &FIELD(struct config_period, w, to)[*count], why, size);
+        *count += error == 0;
+        return error;
+}
+
+static void periods_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        char text[PERIOD_TEXT];
+
+        for (size_t i = 0; i < *OTHER(size_t, w, from); i++)
+                texts_add(to, "%s", period_format(&FIELD(struct config_period, w, from)[i], text));
+}
+
+const struct value_type type_periods = {"time periods", periods_set, periods_put};
+
+/* Parses "leader" or "group NAME". validate/watch.c verifies that the group exists. */
+static int where_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        struct config_watch *watch = to->object;
+        char group[NAME_SIZE], end;
+
+        watch->group[0] = '\0';
+        if (strcmp(text, "leader") == 0)
+                return 0;
+        if (sscanf(text, "group%*[ \t]%31s%c", group, &end) != 1) {
+                snprintf(why, size, "is not valid; use leader or \"group NAME\"");
+                return -EINVAL;
+        }
+        strcpy(watch->group, group);
+        return 0;
+}
+
+static void where_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        const struct config_watch *watch = from->object;
+
+        if (watch->group[0])
+                texts_add(to, "group %s", watch->group);
+        else
+                texts_add(to, "leader");
+}
+
+const struct value_type type_where = {"leader or \"group NAME\"", where_set, where_put};
+
+static void put_span(const char *before, span s, struct texts *to)
+{
+        struct word w = {.offset = 0};
+        struct texts t = {0};
+
+        type_span.put(&w, &(struct target){.object = &s}, &t);
+        texts_add(to, "%s%s", before, t.text[0]);
+        texts_free(&t);
+}
+
+/* Parses a rate such as "6 in 10m". Returns 0 or -EINVAL. The caller checks the range of the number. */
+static int rate_read(const char *text, long *ret_n, span *ret_window)
+{
+        char *end;
+        const char *at;
+
+        *ret_window = SPAN_ZERO;
+        *ret_n = strtol(text, &end, 10);
+        at = end + strspn(end, " \t");
+        if (isdigit((unsigned char)text[0]) && end != at && strncmp(at, "in", 2) == 0 &&
+            (at[2] == ' ' || at[2] == '\t'))
+                (void)span_parse(at + 2 + strspn(at + 2, " \t"), ret_window);
+        return ret_window->us <= 0 || ret_window->us > 365 * 86400000000LL ? -EINVAL : 0;
+}
+
+static int after_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        struct config_alert *a = to->object;
+        char *end;
+        long n;
+        span after, window;
+
+        if (rate_read(text, &n, &window) == 0) {
+                if (n < 1 || n > AFTER_RATE_MAX) {
+                        snprintf(why, size,
+                                 "is out of range; in a rate of the form \"NUMBER in TIME\", the number must "
+                                 "be 1 to %d",
+                                 AFTER_RATE_MAX);
+                        return -EINVAL;
+                }
+                a->after_count = (int)n;
+                a->after_window = window;
+                a->after = SPAN_ZERO;
+                return 0;
+        }
+        n = strtol(text, &end, 10);
+        a->after_window = SPAN_ZERO;
+        if (isdigit((unsigned char)text[0]) && *end == '\0' && n >= 1 && n <= 1000) {
+                a->after_count = (int)n;
+                a->after = SPAN_ZERO;
+                return 0;
+        }
+        if (span_parse(text, &after) < 0 || after.us <= 0 || after.us > 365 * 86400000000LL) {
+                snprintf(why, size,
+                         "is not valid; use a number of failures (1 to 1000), a duration such as 5m, or a "
+                         "rate such as \"3 in 30m\"");
+                return -EINVAL;
+        }
+        a->after_count = 0;
+        a->after = after;
+        return 0;
+}
+
+static void after_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        const struct config_alert *a = from->object;
+
+        char before[24];
+
+        snprintf(before, sizeof(before), "%d in ", a->after_count);
+        if (a->after_window.us)
+                put_span(before, a->after_window, to);
+        else if (a->after_count)
+                texts_add(to, "%d", a->after_count);
+        else
+                put_span("", a->after, to);
+}
+
+const struct value_type type_after = {"a number or a duration", after_set, after_put};
+
+/* Parses a rate such as "6 in 10m". Stores the number in the field at `w->offset`, and the duration in the
+ * field at `w->count_offset`. */
+static int rate_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        long n;
+        span window;
+
+        if (rate_read(text, &n, &window) < 0) {
+                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"", w->fallback);
+                return -EINVAL;
+        }
+        if (n < 1 || n > w->most) {
+                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)w->most);
+                return -EINVAL;
+        }
+        *FIELD(int, w, to) = (int)n;
+        *OTHER(span, w, to) = window;
+        return 0;
+}
+
+static void rate_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        char before[24];
+
+        snprintf(before, sizeof(before), "%d in ", *FIELD(int, w, from));
+        put_span(before, *OTHER(span, w, from), to);
+}
+
+const struct value_type type_rate = {"a rate", rate_set, rate_put};

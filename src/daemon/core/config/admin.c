@@ -1,0 +1,357 @@
+/* Listens on the TCP port of `haven apply` on request, and starts haven-admin to serve connections and to
+ * distribute configuration versions. */
+#include "daemon/core/config/admin.h"
+
+#include "base/duration.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "base/net/vrf.h"
+#include "base/child/child.h"
+#include "cluster/append.h"
+#include "config/node_overrides.h"
+#include "resource/engine/group/group.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define OPEN_FOR     span_s(30)
+#define RETRY_FIRST  span_s(2)
+#define RETRY_LAST   span_s(60)
+#define SESSIONS_MAX (NODES_MAX + 8)
+/* Number of heartbeats that carry a request to open the port. It is more than one because a heartbeat can be
+ * lost. */
+#define ASK_TIMES 3
+
+struct listener {
+        uv_poll_t poll;
+        int fd;
+        bool open; /* true until libuv has closed the handle */
+};
+
+static struct {
+        struct core *core; /* NULL while the module is closed */
+        struct listener listener[LINKS_MAX];
+        instant open_until;
+        int listen_error; /* last errno that was logged */
+        uint8_t asks[NODES_MAX];
+        struct child *session[SESSIONS_MAX];
+
+        bool has_version;
+        bool sync_wanted;
+        struct child *sync; /* running `haven-admin sync`, or NULL */
+        instant sync_at;
+        span retry;
+        uint32_t online; /* bit i: node i was online at the last core_admin_look() */
+} admin;
+
+static int start(const char *mode, int input, child_exit_fn *on_exit, void *user, struct child **ret_child)
+{
+        char program[PATH_SIZE], *argv[1 + OPTIONS_ARGV] = {program}, *environment[2] = {NULL}, journal[64];
+        int error = path_program("haven-admin", program);
+
+        if (error)
+                return error;
+        if (getenv("JOURNAL_STREAM")) {
+                text_format(journal, sizeof(journal), "JOURNAL_STREAM=%s", getenv("JOURNAL_STREAM"));
+                environment[0] = journal;
+        }
+        options_argv(&admin.core->options, mode, argv + 1);
+        return child_start(&(struct child_setup){.loop = admin.core->loop,
+                                                 .argv = argv,
+                                                 .environment = environment,
+                                                 .stdin_fd = input,
+                                                 .extra_fd = -1,
+                                                 .on_exit = on_exit,
+                                                 .user = user},
+                           ret_child);
+}
+
+/* --- The TCP port --- */
+
+static bool is_node_address(const struct config *c, int self, const struct ip *ip)
+{
+        for (int link = 0; link < (int)c->link_count; link++)
+                for (int node = 0; node < (int)c->node_count; node++) {
+                        const struct ip *source = node == self ? config_link_local_ip(c, link, node)
+                                                               : config_link_ip(c, link, node);
+                        if (source && ip_equal(source, ip))
+                                return true;
+                }
+        return false;
+}
+
+static void on_session_exit(void *user, int status)
+{
+        *(struct child **)user = NULL;
+}
+
+static void on_connection(uv_poll_t *poll, int status, int events)
+{
+        const struct listener *l = poll->data;
+        const struct config *c = admin.core->config;
+        struct sockaddr_storage from = {0};
+        socklen_t size = sizeof(from);
+        size_t slot = 0;
+        struct ip ip = {0};
+        int fd = accept4(l->fd, (struct sockaddr *)&from, &size, SOCK_CLOEXEC);
+
+        if (fd == -1) {
+                if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS)
+                        /* Stop polling, which would otherwise spin while resources are short. The next call
+                         * of core_admin_asked() resumes polling. */
+                        uv_poll_stop(poll);
+                return;
+        }
+        ip_from_sockaddr((struct sockaddr *)&from, &ip);
+        while (slot < SESSIONS_MAX && admin.session[slot])
+                slot++;
+        int error = slot < SESSIONS_MAX && c->apply != APPLY_NO && is_node_address(c, admin.core->self, &ip)
+                            ? start("serve", fd, on_session_exit, &admin.session[slot], &admin.session[slot])
+                            : 0;
+        if (error)
+                log_error("cannot start haven-admin: %s", strerror(-error));
+        close(fd);
+}
+
+static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
+{
+        struct sockaddr_storage address;
+        socklen_t size = ip_to_sockaddr(ip, port, &address);
+        int one = 1, fd = socket(ip->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+        if (fd == -1)
+                return errno;
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+        int error = vrf_bind(fd, vrf_of(ip)) == -1 || bind(fd, (struct sockaddr *)&address, size) == -1 ||
+                                    listen(fd, SESSIONS_MAX) == -1
+                            ? errno
+                            : -uv_poll_init(admin.core->loop, &l->poll, fd);
+        if (error) {
+                close(fd);
+                return error;
+        }
+        l->fd = fd;
+        l->open = true;
+        l->poll.data = l;
+        return 0;
+}
+
+/* Returns whether `link` is the first heartbeat link on which this node has the address `ip`. Several links
+ * can share an address, but only one socket can listen on it. */
+static bool is_first_use(const struct core *core, int link, const struct ip *ip)
+{
+        for (int i = 0; i < link; i++)
+                if (config_link_local_ip(core->config, i, core->self) &&
+                    ip_equal(config_link_local_ip(core->config, i, core->self), ip))
+                        return false;
+        return true;
+}
+
+void core_admin_asked(struct core *core)
+{
+        if (!admin.core || core->config->apply == APPLY_NO)
+                return;
+        admin.open_until = instant_add(instant_now(), OPEN_FOR);
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                const struct ip *ip = config_link_local_ip(core->config, link, core->self);
+                struct listener *l = &admin.listener[link];
+                int error = ip && !l->open && is_first_use(core, link, ip)
+                                    ? listen_on(l, ip, config_admin_port(core->config))
+                                    : 0;
+                if (error && error != admin.listen_error)
+                        log_warning("cannot listen on TCP port %u for 'haven apply': %s",
+                                    config_admin_port(core->config), strerror(error));
+                admin.listen_error = error ? error : admin.listen_error;
+                if (l->open && !uv_is_closing((uv_handle_t *)&l->poll))
+                        uv_poll_start(&l->poll, UV_READABLE, on_connection);
+        }
+}
+
+bool core_admin_asks(int node)
+{
+        if (admin.asks[node] == 0)
+                return false;
+        admin.asks[node]--;
+        return true;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+        struct listener *l = handle->data;
+
+        close(l->fd);
+        l->open = false;
+}
+
+static void close_port(void)
+{
+        for (struct listener *l = admin.listener; l < admin.listener + LINKS_MAX; l++)
+                if (l->open && !uv_is_closing((uv_handle_t *)&l->poll))
+                        uv_close((uv_handle_t *)&l->poll, on_closed);
+}
+
+/* --- Running haven-admin sync --- */
+
+static void retry_later(void)
+{
+        if (admin.sync_wanted)
+                return;
+        admin.sync_wanted = true;
+        admin.sync_at = instant_add(instant_now(), admin.retry);
+        admin.retry = span_min(span_times(admin.retry, 2), RETRY_LAST);
+}
+
+static void on_sync_exit(void *user, int status)
+{
+        admin.sync = NULL;
+        if (status != 0)
+                retry_later();
+}
+
+static void want_sync(void)
+{
+        admin.sync_wanted = true;
+        admin.sync_at = instant_now();
+        admin.retry = RETRY_FIRST;
+}
+
+static void run_sync(void)
+{
+        if (!admin.sync_wanted || admin.sync || instant_before(instant_now(), admin.sync_at))
+                return;
+        admin.sync_wanted = false;
+        if (start("sync", -1, on_sync_exit, NULL, &admin.sync) != 0)
+                retry_later();
+}
+
+void core_admin_look(struct core *core)
+{
+        instant now = instant_now();
+        char text[NOTE_TEXT];
+        uint32_t online = 0;
+
+        if (instant_reached(now, admin.open_until))
+                close_port();
+        if (!admin.has_version)
+                return;
+        for (size_t i = 0; i < core->config->node_count; i++)
+                online |= (uint32_t)(cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)) !=
+                                     NODE_OFFLINE)
+                          << i;
+        if (online & ~admin.online)
+                want_sync();
+        admin.online = online;
+        run_sync();
+}
+
+/* --- Control socket requests --- */
+
+/* Appends to `names` the resources of `a` that `b` lacks or has with different settings. Skips names that are
+ * already in the array. */
+static void add_differing(const struct config_group *a, const struct config_group *b, json_t *names)
+{
+        for (size_t i = 0; i < a->resource_count; i++) {
+                json_t *name =
+                        json_sprintf("%s %s", resource_kind_name(a->resource[i].kind), a->resource[i].name);
+                bool skip = false;
+                for (size_t k = 0; k < b->resource_count && !skip; k++)
+                        skip = resource_config_is(&a->resource[i], &b->resource[k]);
+                for (size_t k = 0; k < json_array_size(names) && !skip; k++)
+                        skip = json_equal(json_array_get(names, k), name);
+                if (!skip)
+                        json_array_append(names, name);
+                json_decref(name);
+        }
+}
+
+json_t *core_admin_changed_resources(const struct config *old, const struct config *fresh)
+{
+        json_t *changed = json_object();
+
+        for (size_t i = 0; i < fresh->group_count; i++) {
+                const struct config_group *g = &fresh->group[i];
+                int same = config_find_group(old, g->name);
+                if (same < 0 || !group_resources_differ(&old->group[same], g))
+                        continue;
+                json_t *names = json_array();
+                add_differing(g, &old->group[same], names);
+                add_differing(&old->group[same], g, names);
+                json_object_set_new(changed, g->name, names);
+        }
+        return changed;
+}
+
+void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply)
+{
+        if (strcmp(r->operation, "check") == 0) {
+                core_reload_check(core, r->lasts, reply);
+        } else if (strcmp(r->operation, "listen") == 0) {
+                memset(admin.asks, ASK_TIMES, sizeof(admin.asks));
+                core_admin_asked(core);
+                api_reply_send(reply, 0, "done");
+        } else if (strcmp(r->operation, "sync") == 0) {
+                admin.has_version = true;
+                want_sync();
+                run_sync();
+                api_reply_send(reply, 0, "done");
+        } else {
+                api_reply_send(reply, -EINVAL, "the operation of admin must be check, listen or sync");
+        }
+}
+
+/* Reads the deadline of `haven apply --confirm`, and returns false if there is none. The file is in the run
+ * directory, and contains "ID DEADLINE" (tools/admin/version_store.c). */
+static bool read_deadline(const struct core *core, instant *ret_deadline)
+{
+        char path[PATH_SIZE], line[64] = "";
+
+        if (!admin.has_version || path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) != 0 ||
+            file_read(path, line, sizeof(line) - 1) <= 0)
+                return false;
+        *ret_deadline = (instant){strtoll(line + strcspn(line, " "), NULL, 10)};
+        return true;
+}
+
+void core_admin_view_self(const struct core *core, instant now, struct view_node *v)
+{
+        const char *separator = v->text[0] ? "; " : "";
+        instant deadline = core->before_at;
+        char left[DURATION_TEXT];
+
+        if (!core->before && !read_deadline(core, &deadline))
+                return;
+        if (instant_reached(now, deadline))
+                append(v->text, sizeof(v->text),
+                       "%sthe configuration was not confirmed in time and is being reverted", separator);
+        else
+                append(v->text, sizeof(v->text),
+                       "%sthe configuration is reverted in %s unless you run 'haven confirm'", separator,
+                       duration_readable(span_between(now, deadline), left));
+}
+
+void core_admin_open(struct core *core)
+{
+        char path[2 * PATH_SIZE];
+
+        admin.core = core;
+        text_format(path, sizeof(path), "%s/%s/%s", core->options.state_dir, PATH_VERSIONS,
+                    PATH_VERSION_CURRENT);
+        admin.has_version = access(path, F_OK) == 0;
+        if (admin.has_version)
+                want_sync();
+}
+
+/* The haven-admin processes that serve connections are left running. One of them may have requested the
+ * reload that makes this process exit, and must be able to finish its work. */
+void core_admin_close(void)
+{
+        close_port();
+        for (size_t i = 0; i < SESSIONS_MAX; i++)
+                if (admin.session[i])
+                        child_release(admin.session[i]);
+        if (admin.sync)
+                child_forget(admin.sync, 0);
+        admin.core = NULL;
+}

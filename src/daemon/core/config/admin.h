@@ -1,0 +1,40 @@
+/* The part of haven-core that supports `haven apply`, `haven rotate-key` and `haven report`. The work is done
+ * by the helper haven-admin (tools/admin/admin.h), which haven-core starts.
+ *
+ * These commands reach other nodes through a TCP port. A node keeps this port closed unless some node has
+ * asked it to open the port in the last 30 seconds. The request to open the port is sent with the heartbeats,
+ * so it is authenticated. Connections are accepted only from the addresses of the nodes.
+ *
+ * A configuration that `haven apply` has distributed is called a version. A node that has a version runs
+ * `haven-admin sync` to pass it on to the other nodes. It does so when it starts and when another node comes
+ * online, and it repeats the run until all nodes have the version. */
+#pragma once
+
+#include "daemon/core/core.h"
+
+void core_admin_open(struct core *core);
+void core_admin_close(void);
+/* Does this module's periodic work: closes the TCP port if no node has asked for it in the last 30 seconds,
+ * and starts `haven-admin sync` if a run is due. Must be called every few seconds. */
+void core_admin_look(struct core *core);
+/* Handles the control socket request "admin", and answers `reply`. */
+void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply);
+
+/* If a new configuration is waiting for `haven confirm`, appends the time that is left to this node's status
+ * text in `v`. The wait is deliberately not listed as a problem (problems/problems.h). Otherwise a script could never
+ * wait for a healthy cluster before it confirms. */
+void core_admin_view_self(const struct core *core, instant now, struct view_node *v);
+
+/* Returns whether the next heartbeat to `node` must ask that node to open its TCP port. The request is sent a
+ * fixed number of times, and each result of true uses up one of them. Called by status/gather_events.c. */
+bool core_admin_asks(int node);
+/* Opens this node's port for 30 seconds, because a node has asked for it. Does nothing with `apply = no`. */
+void core_admin_asked(struct core *core);
+
+/* Returns a JSON object that maps each group whose resources a reload would start or stop to the names of the
+ * resources that differ. The caller owns the reference. */
+json_t *core_admin_changed_resources(const struct config *old, const struct config *fresh);
+
+/* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE, and sends the
+ * result to `reply`. Changes nothing. Defined in reload.c. */
+void core_reload_check(struct core *core, span confirm, struct api_reply *reply);

@@ -1,0 +1,229 @@
+/* Saves a copy of the current configuration in the run directory, and falls back to that copy if a restarted
+ * haven-core cannot use the configuration file.
+ *
+ * A restarted haven-core reads the configuration file again, and the file may have been edited in the
+ * meantime. `haven reload` and `haven restart` can refuse an unsuitable file, but a restart after a crash
+ * cannot. The saved copy is used in these cases:
+ *
+ * - A group that runs on this node was removed from the file, or its `everywhere` setting was changed.
+ *   haven-core needs the old definition to adopt the group and to stop it.
+ * - A group's resources were changed in the file during maintenance, when nothing may be stopped.
+ * - havend itself has crashed, and the file lacks a group with `exclusive = data` that the previous
+ *   havend may have left running. The first haven-core must stop that group. */
+#include "daemon/core/core.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "cluster/groups/maintenance.h"
+#include "config/node_overrides.h"
+#include "config/resource_type.h"
+#include "config/output/secret.h"
+#include "state/state_file.h"
+#include "resource/engine/resource_ops.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static void on_mistake(void *user, const char *file, int line, const char *text)
+{
+        log_error("%s:%d: %s", file, line, text);
+}
+
+/* Returns whether the configuration `c` defines the running group `g`, with the `everywhere` setting under
+ * which the group was started. That setting is inferred from the shared memory: only a group that runs
+ * everywhere needs no lease, and is therefore in the state LEDGER_FREE while it runs. */
+static bool names(const struct config *c, struct ledger_group *g)
+{
+        for (size_t i = 0; i < c->group_count; i++)
+                if (c->group[i].id == g->group)
+                        return c->group[i].everywhere == (ledger_state(&g->state) == LEDGER_FREE);
+        return false;
+}
+
+static bool names_what_runs(const struct config *c, struct ledger *l)
+{
+        for (size_t i = 0; i < GROUPS_MAX; i++)
+                if (l->group[i].group && l->group[i].hold > HOLD_WARM && !names(c, &l->group[i]))
+                        return false;
+        return true;
+}
+
+/* Loads a saved configuration, with this node's interface names. Returns NULL if the file is invalid. */
+static struct config *load_saved(const struct core *core, const char *path, config_mistake_fn *report)
+{
+        bool good;
+        struct config *saved = config_load_at_start(path, report, NULL, &good);
+
+        if (saved)
+                config_localize(saved, core->options.node);
+        return saved;
+}
+
+/* Replaces the configuration with the one saved at `path`. Returns false, and changes nothing, if that file
+ * cannot be read or lacks this node or a running group. */
+static bool go_on_with(struct core *core, const char *path)
+{
+        struct config *before = load_saved(core, path, on_mistake);
+        int self = before ? config_find_node(before, core->options.node) : -1;
+
+        if (self < 0 || !names_what_runs(before, core->inherited.ledger)) {
+                config_free(before);
+                return false;
+        }
+        text_copy(before->path, sizeof(before->path), core->config->path);
+        config_free(core->config);
+        core->config = before;
+        secret_register(before);
+        core->self = self;
+        return true;
+}
+
+static void ignore_mistake(void *user, const char *file, int line, const char *text)
+{
+}
+
+static bool is_changed_in_maintenance(const struct core *core, const char *path)
+{
+        char text[STATE_TEXT];
+        struct state s;
+
+        if (state_load(core->options.state_dir, &s, text) != 0 ||
+            !(s.document.maintenance || maintenance_any(&s.document)))
+                return false;
+        struct config *before = load_saved(core, path, ignore_mistake);
+        int self = before ? config_find_node(before, core->options.node) : -1;
+        bool changed = self >= 0 && engine_changed_group(before, self, core->config);
+
+        config_free(before);
+        return changed;
+}
+
+static bool is_or_was_on(const struct document *d, const struct assignment *a, uint32_t node_id)
+{
+        bool found = (a->owner != NODE_NONE && d->member[a->owner].name == node_id) ||
+                     (a->from != NODE_NONE && d->member[a->from].name == node_id);
+
+        for (uint8_t i = 0; i < a->debt_count; i++)
+                found |= d->member[a->debt[i].node].name == node_id;
+        return found;
+}
+
+static bool has_resource(const struct config_group *g, const struct config_resource *r)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (resource_config_is(&g->resource[i], r) &&
+                    strcmp(config_copy_path(&g->resource[i]), config_copy_path(r)) == 0)
+                        return true;
+        return false;
+}
+
+/* Returns whether a haven-core with `config` could stop everything that runs as the group `old`. Virtual IPs
+ * need not be in `config`, because they expire with the lease. */
+static bool can_stop(const struct config *config, const struct config_group *old)
+{
+        int g = config_find_group(config, old->name);
+
+        for (size_t i = 0; g >= 0 && i < old->resource_count; i++)
+                if (old->resource[i].kind != RESOURCE_ADDRESS &&
+                    !has_resource(&config->group[g], &old->resource[i]))
+                        return false;
+        return g >= 0;
+}
+
+static bool runs_here(const struct ledger *l, uint32_t group_id)
+{
+        for (size_t i = 0; i < GROUPS_MAX; i++)
+                if (l->group[i].group == group_id && l->group[i].hold > HOLD_WARM)
+                        return true;
+        return false;
+}
+
+/* Returns whether the file lacks a data group, or a resource of one, that the previous haven-core may have
+ * left running. This haven-core would never stop that resource, but would report the group as released and
+ * keep the watchdog from resetting the machine (rule 15). After a crash of havend, the shared memory is new,
+ * so only the persistent state shows what may run. `path` does not exist after a reboot or a clean shutdown. */
+static bool lacks_leftover_data(const struct core *core, const char *path)
+{
+        char text[STATE_TEXT];
+        struct state s;
+        const struct ledger *l = core->inherited.ledger;
+        bool lacks = false, first = l->core <= 1;
+
+        if (access(path, F_OK) == -1 || (first && state_load(core->options.state_dir, &s, text) != 0))
+                return false;
+        struct config *before = load_saved(core, path, ignore_mistake);
+        for (size_t i = 0; before && i < before->group_count; i++) {
+                const struct config_group *g = &before->group[i];
+                if (g->exclusive != EXCLUSIVE_DATA || can_stop(core->config, g))
+                        continue;
+                const struct assignment *a = first ? document_group_const(&s.document, g->id) : NULL;
+                lacks |= a ? is_or_was_on(&s.document, a, core->config->node[core->self].id)
+                           : runs_here(l, g->id);
+        }
+        config_free(before);
+        return lacks;
+}
+
+void core_before_choose(struct core *core)
+{
+        struct ledger *l = core->inherited.ledger;
+        char path[PATH_SIZE];
+
+        if (l->core <= 1) {
+                if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
+                    lacks_leftover_data(core, path))
+                        core->file_refused = go_on_with(core, path);
+                return;
+        }
+        if (core_confirm_is_over(core, path) && go_on_with(core, path)) {
+                core->taken_back = true;
+                return;
+        }
+        /* If the saved configuration does not match the running groups either, the configuration file stays
+         * in effect. The supervisor then stops the unknown groups when the lease expires. */
+        if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
+            (!names_what_runs(core->config, l) || is_changed_in_maintenance(core, path) ||
+             lacks_leftover_data(core, path)))
+                core->file_refused = go_on_with(core, path);
+}
+
+void core_before_keep(struct core *core)
+{
+        char path[PATH_SIZE], *text = config_text_as_meant(core->config);
+        int error = path_join(core->options.run_dir, PATH_RUNNING, path);
+
+        if (!error)
+                error = file_replace(path, text, strlen(text), 0600);
+        free(text);
+        if (error)
+                log_warning("cannot write %s/%s: %s", core->options.run_dir, PATH_RUNNING, strerror(-error));
+}
+
+void core_before_forget(const struct core *core)
+{
+        char path[PATH_SIZE];
+
+        if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0)
+                unlink(path);
+        /* Without its deadline, an unconfirmed `haven apply` is rolled back as soon as havend starts. */
+        if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0)
+                unlink(path);
+}
+
+void core_before_tell(struct core *core)
+{
+        char text[2 * PATH_SIZE];
+
+        if (!core->file_refused)
+                return;
+        core->file_refused = false;
+        snprintf(
+                text, sizeof(text),
+                "the previous configuration stays in effect, because %s removes a running group or makes another change that cannot be applied now; run 'haven reload' to see which group is affected and what to do",
+                core->config->path);
+        core_tell(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
+}

@@ -1,0 +1,452 @@
+/* Dispatches operators' commands from the control socket. For a command to the cluster state machine, this
+ * file translates names into indices, submits the command, and sends the result to the client when the
+ * command has completed. */
+#include "daemon/core/core.h"
+
+#include "base/text.h"
+#include "cluster/groups/maintenance.h"
+#include "config/resource_type.h"
+#include "config/schema/schema.h"
+#include "daemon/core/config/admin.h"
+#include "daemon/core/control/database.h"
+#include "daemon/core/control/detach.h"
+#include "daemon/core/group/maintenance.h"
+#include "daemon/core/control/command_effect.h"
+#include "daemon/core/problems/problems.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static enum order_kind maintenance_order_of(const struct request *r)
+{
+        if (r->group[0])
+                return r->on ? ORDER_GROUP_MAINTENANCE_ON : ORDER_GROUP_MAINTENANCE_OFF;
+        if (r->node[0])
+                return r->on ? ORDER_NODE_MAINTENANCE_ON : ORDER_NODE_MAINTENANCE_OFF;
+        return r->on ? ORDER_MAINTENANCE_ON : ORDER_MAINTENANCE_OFF;
+}
+
+static enum order_kind order_of(const struct request *r)
+{
+        switch (r->kind) {
+        case REQUEST_MOVE: return r->accept_loss ? ORDER_ACCEPT : ORDER_MOVE;
+        case REQUEST_STOP: return ORDER_STOP;
+        case REQUEST_START: return ORDER_START;
+        case REQUEST_CLEAR:
+        case REQUEST_UNLOCK: return ORDER_CLEAR;
+        case REQUEST_STANDBY: return ORDER_STANDBY;
+        case REQUEST_ONLINE: return ORDER_ONLINE;
+        case REQUEST_MAINTENANCE: return maintenance_order_of(r);
+        case REQUEST_FENCE: return ORDER_FENCE;
+        case REQUEST_CONFIRM_OFF: return ORDER_CONFIRM_OFF;
+        default: return ORDER_NONE;
+        }
+}
+
+static void say_unknown(const struct core *core, const char *what, const char *name, const char *meant,
+                        char *text, size_t size)
+{
+        snprintf(text, size, "there is no %s '%s' in %s%s%s%s", what, name, core->config->path,
+                 meant ? ": did you mean " : "", meant ? meant : "", meant ? "?" : "");
+}
+
+int core_find_group(const struct core *core, const char *name, char *text, size_t size)
+{
+        const char *known[GROUPS_MAX];
+        int group = config_find_group(core->config, name);
+
+        if (group >= 0)
+                return group;
+        for (size_t i = 0; i < core->config->group_count; i++)
+                known[i] = core->config->group[i].name;
+        say_unknown(core, "group", name, nearest(name, known, core->config->group_count), text, size);
+        return -ENOENT;
+}
+
+int core_find_node(const struct core *core, const char *name, char *text, size_t size)
+{
+        const char *known[NODES_MAX];
+        int node = config_find_node(core->config, name);
+
+        if (node >= 0)
+                return node;
+        for (size_t i = 0; i < core->config->node_count; i++)
+                known[i] = core->config->node[i].name;
+        /* The operator may have typed the host name with its domain. */
+        int host = config_find_host(core->config, name);
+        say_unknown(core, "node", name,
+                    host >= 0 ? known[host] : nearest(name, known, core->config->node_count), text, size);
+        return -ENOENT;
+}
+
+int core_find_resource(const struct core *core, int group, const char *name, char *text, size_t size)
+{
+        const struct config_group *g = &core->config->group[group];
+        size_t used;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (strcmp(g->resource[i].name, name) == 0)
+                        return (int)i;
+        used = text_format(text, size, "group %s has no resource '%s'", g->name, name);
+        for (size_t i = 0; i < g->resource_count; i++)
+                used += text_format(text + used, size - used, "%s%s", i ? ", " : "; its resources are ",
+                                    g->resource[i].name);
+        return -ENOENT;
+}
+
+/* Only some resources can be restarted or put into maintenance individually. A replicated
+ * resource cannot, because it runs on several nodes. Addresses, directors and mirrors cannot, because haven
+ * itself keeps them working. */
+bool core_resource_is_separable(const struct config_resource *r)
+{
+        return resource_type_of(r)->is_separable && !config_as_ocf(r)->promotable;
+}
+
+/* Like core_find_node(), but for `haven confirm-off` also finds a node that has been removed from the
+ * configuration. The cluster may still be waiting for the confirmation that such a node is off. */
+static int find_node(const struct core *core, const struct request *c, char *text, size_t size)
+{
+        const struct config *config = core->config;
+        int node = core_find_node(core, c->node, text, size);
+
+        for (size_t i = 0; node < 0 && c->kind == REQUEST_CONFIRM_OFF && i < config->node_count; i++)
+                if (!config->node[i].name[0] && config->node[i].id == text_id(c->node))
+                        node = (int)i;
+        return node;
+}
+
+static bool fill(struct core *core, const struct request *c, struct order *o, char *text, size_t size)
+{
+        char lock[NAME_SIZE + 1];
+
+        if (c->kind == REQUEST_UNLOCK) {
+                snprintf(lock, sizeof(lock), "%c%s", LOCK_MARK, c->group);
+                *o = (struct order){.kind = order_of(c), .group = text_id(lock), .node = NODE_NONE};
+                return true;
+        }
+        int group = c->group[0] ? core_find_group(core, c->group, text, size) : -1;
+        if (c->group[0] && group < 0)
+                return false;
+        int node = c->node[0] ? find_node(core, c, text, size) : -1;
+        if (c->node[0] && node < 0)
+                return false;
+        o->kind = order_of(c);
+        o->group = group < 0 ? 0 : core->config->group[group].id;
+        o->node = node < 0 ? NODE_NONE : (uint8_t)node;
+        o->lasts = c->lasts;
+        if (group < 0 || !c->resource[0])
+                return true;
+        int resource = core_find_resource(core, group, c->resource, text, size);
+        if (resource < 0)
+                return false;
+        o->resource = text_id(c->resource);
+        const struct config_resource *r = &core->config->group[group].resource[resource];
+        text_format(text, size,
+                    "%s %s cannot be in maintenance by itself; use 'haven maintenance group %s on'",
+                    resource_kind_name(r->kind), r->name, c->group);
+        return core_resource_is_separable(r);
+}
+
+/* Returns true, with a message in `text`, for `haven start` on a failed group. That command only cancels
+ * `haven stop`, so it cannot start a group that has failed. */
+static bool start_is_futile(const struct core *core, const struct request *c, char *text, size_t size)
+{
+        int group = config_find_group(core->config, c->group);
+        struct state_reason reason;
+
+        if (c->kind != REQUEST_START || group < 0 || core->config->group[group].everywhere ||
+            cluster_group_status(core->brain, (uint8_t)group, instant_now(), &reason) != GROUP_FAILED ||
+            reason.code != CODE_MARKED_FAILED)
+                return false;
+        text_format(text, size, "cannot start %s: it %s", c->group, reason.text);
+        return true;
+}
+
+static void give_order(struct core *core, const struct request *c, struct api_reply *reply)
+{
+        struct order o = {0};
+        char text[320];
+
+        if (!fill(core, c, &o, text, sizeof(text))) {
+                api_reply_send(reply, -ENOENT, text);
+                return;
+        }
+        /* Tell the client if the command changes nothing. This can be determined only while this node has a
+         * lease, because its copy of the replicated state may otherwise be outdated. */
+        if (cluster_has_lease(core->brain, instant_now()) &&
+            order_is_in_effect(cluster_document(core->brain), &o)) {
+                if (start_is_futile(core, c, text, sizeof(text))) {
+                        api_reply_refuse(reply, API_ERROR_NOT_ELIGIBLE, text);
+                        return;
+                }
+                api_reply_unchanged(reply);
+        }
+        for (size_t i = 0; i < CORE_ORDERS_MAX; i++) {
+                if (core->order[i].id)
+                        continue;
+                o.id = ++core->next_order;
+                core->order[i] = (struct core_order){.id = o.id, .reply = reply, .command = *c};
+                core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_ORDER, .order = o});
+                return;
+        }
+        api_reply_send(reply, -EBUSY, order_error_text(ORDER_BUSY));
+}
+
+/* Records in the event log which user gave an irreversible command, such as `haven fence`. `action` is the
+ * text that follows the user's name. Each such command is recorded before it is carried out, and thus whether
+ * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. */
+static void tell_who(struct core *core, const struct request *c, const char *action)
+{
+        char text[160];
+
+        text_format(text, sizeof(text), "%s %s", c->text[0] ? c->text : "an unknown user", action);
+        core_tell(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
+}
+
+void core_command(void *user, const struct request *c, struct api_reply *reply)
+{
+        struct core *core = user;
+        int error;
+
+        switch (c->kind) {
+        case REQUEST_RELOAD: core_reload(core, c->lasts, reply); break;
+        case REQUEST_RESTART:
+                if (c->group[0])
+                        core_restart_resource(core, c, reply);
+                else
+                        core_restart(core, reply);
+                break;
+        case REQUEST_DETACH: core_detach(core, reply); break;
+        case REQUEST_CONFIRM:
+                error = core_confirm(core);
+                api_reply_send(
+                        reply, error,
+                        error ? "no reload is waiting for confirmation; 'haven confirm' is needed only after 'haven reload --confirm'"
+                              : "confirmed");
+                break;
+        case REQUEST_FENCE:
+        case REQUEST_CONFIRM_OFF:
+                tell_who(core, c,
+                         c->kind == REQUEST_FENCE
+                                 ? "requested that the node be fenced"
+                                 : "ran 'haven confirm-off' to declare that the node is powered off");
+                if (c->kind == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
+                        core_arbiter_confirmed(core, config_find_node(core->config, c->node));
+                give_order(core, c, reply);
+                break;
+        case REQUEST_CLEAR:
+                core_problems_recheck(core);
+                give_order(core, c, reply);
+                break;
+        case REQUEST_MOVE:
+        case REQUEST_STOP:
+        case REQUEST_START:
+        case REQUEST_UNLOCK:
+        case REQUEST_STANDBY:
+        case REQUEST_ONLINE:
+        case REQUEST_MAINTENANCE: give_order(core, c, reply); break;
+        case REQUEST_ACK:
+        case REQUEST_SILENCE:
+        case REQUEST_DISABLE:
+        case REQUEST_ENABLE: core_watch_order(core, c, reply); break;
+        case REQUEST_DATABASE: core_database_command(core, c, reply); break;
+        case REQUEST_ADMIN: core_admin_command(core, c, reply); break;
+        case REQUEST_DRILL: core_drill(core, c, reply); break;
+        case REQUEST_DRAIN:
+        case REQUEST_UNDRAIN: core_drain(core, c, reply); break;
+        default: assert(!"a question is not an order"); /* api/api.c answers the read-only requests. */
+        }
+}
+
+static bool has_place(const struct core *core, const struct config_group *g)
+{
+        char text[NOTE_TEXT];
+
+        for (size_t i = 0; i < g->node_count; i++)
+                if (cluster_node(core->brain, (uint8_t)g->node[i], instant_now(), text, sizeof(text)) ==
+                    NODE_ONLINE)
+                        return true;
+        return false;
+}
+
+/* Returns the first group on the node that is suspended by maintenance and is not stopped, or -1. */
+static int suspended_on(const struct core *core, int node)
+{
+        const struct document *d = cluster_document(core->brain);
+
+        for (uint64_t left = maintenance_suspended(core->settings, d); left && node >= 0; left &= left - 1) {
+                int group = __builtin_ctzll(left);
+                if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)node, instant_now()) !=
+                    GROUP_STOPPED)
+                        return group;
+        }
+        return -1;
+}
+
+/* Returns the first group that `haven stop` would have to stop but that is suspended by maintenance, or -1.
+ * The result is `group` itself or a group that depends on it. */
+static int suspended_dependent(const struct core *core, int group)
+{
+        const struct cluster_settings *s = core->settings;
+        const struct document *d = cluster_document(core->brain);
+        uint64_t stopping = 1ULL << group, before = 0;
+
+        while (stopping != before) {
+                before = stopping;
+                for (uint8_t g = 0; g < s->group_count; g++)
+                        stopping |= (uint64_t)((s->group[g].after & before) != 0) << g;
+        }
+        for (uint64_t left = stopping & maintenance_suspended(s, d); left; left &= left - 1)
+                if (!maintenance_never_managed(&s->group[__builtin_ctzll(left)], d))
+                        return __builtin_ctzll(left);
+        return -1;
+}
+
+/* Returns the response to a command that was recorded but has no effect yet because of maintenance. Returns
+ * NULL for any other command. */
+static const char *deferred_text(const struct core *core, const struct request *c, char *text, size_t size)
+{
+        int group = config_find_group(core->config, c->group);
+        char why[NOTE_TEXT];
+
+        if (c->kind == REQUEST_STANDBY)
+                group = suspended_on(core, config_find_node(core->config, c->node));
+        else if (c->kind == REQUEST_STOP && group >= 0)
+                group = suspended_dependent(core, group);
+        else if (c->kind != REQUEST_START && c->kind != REQUEST_CLEAR &&
+                 (c->kind != REQUEST_MAINTENANCE || c->on))
+                return NULL;
+        if (group < 0 || !core_maintenance_explain(core, group, why, sizeof(why)))
+                return NULL;
+        text_format(text, size, "recorded, but not in full effect yet: %s", why);
+        return text;
+}
+
+static const char *refused_maintenance_text(const struct request *c, enum order_error error, char *text,
+                                            size_t size)
+{
+        if (error == ORDER_EARLIER)
+                return "when maintenance of a single group, resource or node is first used, all nodes must be online and run a release that supports it; start or upgrade the other nodes, or use 'haven maintenance on' for the whole cluster";
+        if (error != ORDER_NOT_POSSIBLE)
+                return order_error_text(error);
+        text_format(
+                text, size,
+                "group %s or another of its resources is in maintenance; to work on several resources, use 'haven maintenance group %s on', and end it with 'haven maintenance group %s off'",
+                c->group, c->group, c->group);
+        return text;
+}
+
+/* Returns the response to `haven standby`, which names the groups that have no online node left. The operator
+ * may not have intended to stop these groups. */
+static const char *standby_text(const struct core *core, char *text, size_t size)
+{
+        const char *before = "done; no online node is left to run ";
+        size_t used = 0;
+
+        text_copy(text, size, order_error_text(ORDER_DONE));
+        for (size_t i = 0; i < core->config->group_count; i++)
+                if (!has_place(core, &core->config->group[i])) {
+                        used += text_format(text + used, size - used, "%s%s", before,
+                                            core->config->group[i].name);
+                        before = ", ";
+                }
+        return text;
+}
+
+static const char *refused_move_text(const struct core *core, const struct request *c, char *text,
+                                     size_t size)
+{
+        int group = config_find_group(core->config, c->group), node = config_find_node(core->config, c->node);
+        char why[NOTE_TEXT];
+        enum code code = group < 0 || node < 0 ? CODE_ELIGIBLE
+                                               : cluster_eligibility(core->brain, (uint8_t)group,
+                                                                     (uint8_t)node, why, sizeof(why));
+
+        if (group >= 0 && core_maintenance_explain(core, group, why, sizeof(why)))
+                text_format(text, size, "cannot move the group: %s", why);
+        else if (code == CODE_ELIGIBLE)
+                text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s'", c->group,
+                            c->node[0] ? " to " : "", c->node, c->group);
+        else if (code == CODE_MARKED_FAILED)
+                text_format(text, size,
+                            "cannot move %s to %s: %s; fix the cause and run 'haven clear %s' first",
+                            c->group, c->node, why, c->group);
+        else if (code == CODE_REPLICA_NEVER_PROMOTED)
+                text_format(
+                        text, size,
+                        "cannot move %s to %s: %s; make it a normal replica in haven.conf and reload. If the primary is lost, you can instead add --accept-loss, which gives up the writes that this replica lacks",
+                        c->group, c->node, why);
+        else
+                text_format(text, size, "cannot move %s to %s (%s); see 'haven explain %s'", c->group,
+                            c->node, why, c->group);
+        return text;
+}
+
+/* Returns the response to a completed command. The response to `haven clear` points out that the command may
+ * move a healthy group. */
+static const char *order_text(const struct core *core, const struct request *c, enum order_error error,
+                              char *text, size_t size)
+{
+        if (error == ORDER_DONE && deferred_text(core, c, text, size))
+                return text;
+        if (c->kind == REQUEST_MAINTENANCE && error != ORDER_DONE)
+                return refused_maintenance_text(c, error, text, size);
+        if (c->kind == REQUEST_STANDBY && error == ORDER_DONE)
+                return standby_text(core, text, size);
+        if (c->kind == REQUEST_MOVE && error == ORDER_NOT_POSSIBLE)
+                return refused_move_text(core, c, text, size);
+        if (c->kind == REQUEST_UNLOCK && error == ORDER_UNKNOWN)
+                return order_error_text(ORDER_FREE);
+        if (c->kind == REQUEST_UNLOCK && error == ORDER_DONE)
+                return "done: the program that holds the lock was asked to exit";
+        if (error != ORDER_DONE || c->kind != REQUEST_CLEAR)
+                return order_error_text(error);
+        int group = config_find_group(core->config, c->group);
+        bool everywhere = group >= 0 && core->config->group[group].everywhere;
+        snprintf(text, size, "done: the failure records are cleared, so %s can run on all its nodes again%s",
+                 c->group, everywhere ? "" : " and moves to its preferred node");
+        return text;
+}
+
+static enum api_error error_code(const struct request *c, enum order_error error)
+{
+        switch (error) {
+        case ORDER_DONE: return API_ERROR_NONE;
+        case ORDER_NO_LEADER: return API_ERROR_NO_LEADER;
+        case ORDER_UNKNOWN: return c->kind == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
+        case ORDER_NOT_POSSIBLE: return API_ERROR_NOT_ELIGIBLE;
+        case ORDER_BUSY: return API_ERROR_BUSY;
+        case ORDER_ALIVE: return API_ERROR_NODE_ALIVE;
+        case ORDER_NO_DEVICE: return API_ERROR_NO_FENCE_DEVICE;
+        case ORDER_SELF: return API_ERROR_NODE_IS_LEADER;
+        case ORDER_SERVED: return API_ERROR_NO_LOSS_TO_ACCEPT;
+        case ORDER_EARLIER: return API_ERROR_UPGRADE_REQUIRED;
+        case ORDER_NO_DATA: return API_ERROR_NO_DATA;
+        case ORDER_FREE: return API_ERROR_LOCK_NOT_HELD;
+        }
+        return API_ERROR_UPGRADE_REQUIRED; /* The leader runs a later release, which has more results. */
+}
+
+void core_order_done(struct core *core, const struct order_done *done)
+{
+        for (size_t i = 0; i < CORE_ORDERS_MAX; i++) {
+                if (core->order[i].id != done->id)
+                        continue;
+                struct api_reply *reply = core->order[i].reply;
+                core->order[i].id = 0;
+                if (done->error == ORDER_DONE && core->order[i].command.kind == REQUEST_MAINTENANCE)
+                        core_maintenance_ordered(core, &core->order[i].command);
+                const struct request *c = &core->order[i].command;
+                if (done->error == ORDER_DONE && c->kind == REQUEST_CONFIRM_OFF)
+                        tell_who(core, c, "declared that the node is off");
+                char buffer[NOTE_TEXT];
+                const char *text = order_text(core, c, done->error, buffer, sizeof(buffer));
+                if (done->error == ORDER_DONE)
+                        api_reply_send(reply, 0, text);
+                else
+                        api_reply_refuse(reply, error_code(c, done->error), text);
+                return;
+        }
+}

@@ -1,0 +1,172 @@
+/* Handles `haven detach` in haven-core. The cluster state machine decides whether the cluster allows a node
+ * to detach (cluster/groups/detach.h). This file decides whether the node's resources can run without havend. */
+#include "daemon/core/control/detach.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "cluster/groups/detach.h"
+#include "config/resource_type.h"
+#include "config/unfence.h"
+#include "state/watchdog.h"
+
+#include <string.h>
+#include <unistd.h>
+
+/* Returns why the resource needs havend on each node of its group, or NULL if it does not. */
+static const char *needs_havend(const struct config_resource *r)
+{
+        if (r->kind == RESOURCE_ADDRESS || core_resource_is_separable(r))
+                return NULL;
+        if (r->kind == RESOURCE_DIRECTOR)
+                return "to check its real servers";
+        if (resource_type_of(r)->is_address)
+                return "to keep its addresses";
+        return "to supervise its replication";
+}
+
+static bool group_objects(const struct core *core, int group, char *text, size_t size)
+{
+        const struct config_group *g = &core->config->group[group];
+
+        for (size_t i = 0; memchr(g->node, core->self, g->node_count) && i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                if (!needs_havend(r))
+                        continue;
+                text_format(
+                        text, size,
+                        "%s %s of group %s needs havend %s; to upgrade or restart havend, use 'haven restart'",
+                        resource_kind_name(r->kind), r->name, g->name, needs_havend(r));
+                return true;
+        }
+        if (core_runs_any(core, group))
+                text_format(
+                        text, size,
+                        "a program that 'haven run' has started for group %s would be terminated; stop that program first",
+                        g->name);
+        else if (engine_restarting(core->engine, group) || core_drills(core, g->id))
+                text_format(
+                        text, size,
+                        "group %s is restarting, or a drill is testing it; try again when that has finished",
+                        g->name);
+        else
+                return false;
+        return true;
+}
+
+static const char *node_objection(const struct core *core)
+{
+        struct ledger *l = core->inherited.ledger;
+        int32_t watchdog = atomic_load(&l->watchdog_state);
+        char path[PATH_SIZE];
+
+        if (core->detach_reply || core->ends)
+                return "havend is already detaching or restarting";
+        if (!l->can_detach)
+                return "the running havend is older than its haven-core process; run 'haven restart' first";
+        if (getppid() == 1)
+                return "havend is process 1 of a container, whose processes all end with it";
+        if (l->cgroup_root[0] == '\0')
+                return "havend has no writable cgroup, so the next havend could not take over the resources' processes; see 'Running in a container' in havend(8)";
+        if ((watchdog == LEDGER_WATCHDOG_ARMED || watchdog == LEDGER_WATCHDOG_LOOSE) && !l->watchdog_disarms)
+                return "the watchdog cannot be disarmed (nowayout), and would reset this machine; to upgrade or restart havend, use 'haven restart'";
+        if (fence_only_isolates(core->config, core->self))
+                return "fencing does not cut this node's power, so its groups would keep running after a failover; to upgrade or restart havend, use 'haven restart'";
+        if (core->before)
+                return "a reload is waiting for confirmation; run 'haven confirm' first";
+        if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0 && access(path, F_OK) == 0)
+                return "a change by 'haven apply' is waiting for confirmation; run 'haven confirm' first";
+        return NULL;
+}
+
+static void refuse(struct api_reply *reply, enum api_error code, const char *why)
+{
+        char text[2 * NOTE_TEXT];
+
+        text_format(text, sizeof(text), "cannot detach: %s", why);
+        api_reply_refuse(reply, code, text);
+}
+
+void core_detach(struct core *core, struct api_reply *reply)
+{
+        char text[NOTE_TEXT];
+        const char *why = node_objection(core);
+
+        for (int g = 0; !why && g < (int)core->config->group_count; g++)
+                why = group_objects(core, g, text, sizeof(text)) ? text : NULL;
+        if (why) {
+                refuse(reply, API_ERROR_NOT_SUPPORTED, why);
+                return;
+        }
+        core->detach_reply = reply;
+        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_DETACH});
+}
+
+void core_detach_turn(struct core *core)
+{
+        const struct detach *d = cluster_detach(core->brain);
+        struct api_reply *reply = core->detach_reply;
+
+        if (!reply || d->state == DETACH_REQUESTED)
+                return;
+        core->detach_reply = NULL;
+        if (d->state == DETACH_EXITING)
+                api_reply_send(reply, 0, "detaching");
+        else
+                refuse(reply,
+                       d->error == ORDER_EARLIER     ? API_ERROR_UPGRADE_REQUIRED
+                       : d->error == ORDER_NO_LEADER ? API_ERROR_NO_LEADER
+                       : d->error == ORDER_BUSY      ? API_ERROR_BUSY
+                                                     : API_ERROR_FAILED,
+                       d->refusal);
+}
+
+void core_detach_exit(struct core *core)
+{
+        int error = takeover_write_lifetimes(core->takeover);
+
+        if (error) {
+                log_error(
+                        "cannot detach, because the virtual IPs could not be made permanent and would expire without havend: %s",
+                        strerror(-error));
+                core->succeeded = true;
+        } else {
+                inheritance_say(&core->inherited, SAY_DETACHED);
+        }
+        core->exiting = true;
+        uv_stop(core->loop);
+}
+
+/* fence_only_isolates() was false when the node detached, but the fence devices may have changed since. */
+const char *core_detach_forbids_fencing(const struct core *core, int node)
+{
+        if (!cluster_document(core->brain)->member[node].detached || !fence_only_isolates(core->config, node))
+                return NULL;
+        return "the node is detached, and its groups would keep running, because the fence device does not cut the power";
+}
+
+bool core_detach_allows_reload(const struct core *core, const struct config *fresh, FILE *to)
+{
+        const struct document *d = cluster_document(core->brain);
+
+        for (size_t i = 0; i < core->config->node_count; i++) {
+                const char *name = core->config->node[i].name;
+                if (!d->member[i].detached || name[0] == '\0' || config_find_node(fresh, name) >= 0)
+                        continue;
+                fprintf(to,
+                        "cannot remove node %s while it is detached; start havend there and stop it again, or power the node off and run 'haven confirm-off %s'\n",
+                        name, name);
+                return false;
+        }
+        for (size_t i = 0; i < core->config->group_count; i++) {
+                const struct config_group *g = &core->config->group[i];
+                const struct assignment *a = document_group_at(d, g->id, i);
+                if (!a || a->owner == NODE_NONE || !d->member[a->owner].detached ||
+                    (config_find_group(fresh, g->name) >= 0 && !engine_group_is_changed(g, fresh)))
+                        continue;
+                fprintf(to,
+                        "cannot remove group %s or change its resources while it runs on the detached node %s; start havend there, and reload again\n",
+                        g->name, core->config->node[a->owner].name);
+                return false;
+        }
+        return true;
+}

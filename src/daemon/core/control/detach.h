@@ -1,0 +1,20 @@
+/* The handling of `haven detach` in haven-core (rule 39). */
+#pragma once
+
+#include "daemon/core/core.h"
+
+#include <stdio.h>
+
+/* Handles `haven detach`. Refuses if the node's resources need havend, and otherwise asks the cluster for
+ * permission. `reply` is answered when the decision is known. */
+void core_detach(struct core *core, struct api_reply *reply);
+/* Answers a pending request once the cluster state machine has decided. Called after each event. */
+void core_detach_turn(struct core *core);
+/* Removes the lifetime limit of the virtual IPs, notifies the supervisor, and stops the event loop. Called
+ * when the node has told its peers that it is exiting. */
+void core_detach_exit(struct core *core);
+/* Returns false, and prints the reason to `to`, if the configuration `fresh` would let this node start
+ * resources that may be running on a detached node. */
+bool core_detach_allows_reload(const struct core *core, const struct config *fresh, FILE *to);
+/* Returns why `node` must not be fenced now, or NULL if it may be. */
+const char *core_detach_forbids_fencing(const struct core *core, int node);

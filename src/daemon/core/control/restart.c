@@ -1,0 +1,346 @@
+/* Implements `haven restart` in haven-core. The newly installed havend is first run as a trial (a
+ * "rehearsal") to test whether it could continue from the current state. Only if the trial succeeds does the
+ * supervisor execute the new program.
+ *
+ * The trial detects an invalid configuration, a state that needs a later release, or a program that does not
+ * start, while the running processes continue to serve. This file contains both sides: the running haven-core
+ * starts the trial, and the new haven-core performs it in core_rehearse(). */
+#include "base/text.h"
+#include "base/child/child.h"
+#include "daemon/core/core.h"
+#include "resource/director/director.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define REHEARSAL_MS 15000
+
+struct rehearsal {
+        struct core *core;
+        struct api_reply *reply;
+        struct child *child; /* valid until `ended` is set */
+        uv_pipe_t words;     /* the trial's standard error */
+        uv_timer_t patience;
+        int open; /* number of libuv handles that are not closed yet */
+        bool ended, late;
+        int status;
+        char text[1024];
+        size_t n;
+};
+
+static void on_closed(uv_handle_t *handle)
+{
+        struct rehearsal *r = handle->data;
+
+        if (--r->open == 0)
+                free(r);
+}
+
+/* Answers the client and, after a success, asks the supervisor to restart. Does nothing until the trial has
+ * exited and all its output has been read. */
+static void conclude(struct rehearsal *r)
+{
+        char text[1200];
+        size_t n = strcspn(r->text, "\n");
+
+        if (!r->ended || uv_is_active((uv_handle_t *)&r->words))
+                return;
+        r->text[n] = '\0';
+        if (r->status == 0)
+                api_reply_send(r->reply, 0, "restarting");
+        else if (r->late)
+                api_reply_send(
+                        r->reply, -ETIMEDOUT,
+                        "cannot restart: a trial run of the installed havend executable did not finish within 15 s; nothing was "
+                        "changed");
+        else {
+                snprintf(
+                        text, sizeof(text), "%s; nothing was changed",
+                        n ? r->text
+                          : "cannot restart: a trial run of the installed havend executable failed without a message");
+                api_reply_send(r->reply, -EINVAL, text);
+        }
+        if (r->status == 0)
+                inheritance_say(&r->core->inherited, SAY_RESTART);
+        uv_close((uv_handle_t *)&r->patience, on_closed);
+        uv_close((uv_handle_t *)&r->words, on_closed);
+}
+
+static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
+{
+        static char rest[256];
+        struct rehearsal *r = handle->data;
+        size_t room = sizeof(r->text) - 1 - r->n;
+
+        *ret_buffer = room ? uv_buf_init(r->text + r->n, (unsigned)room) : uv_buf_init(rest, sizeof(rest));
+}
+
+static void on_words(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
+{
+        struct rehearsal *r = stream->data;
+
+        if (n > 0 && buffer->base == r->text + r->n)
+                r->n += (size_t)n;
+        if (n >= 0)
+                return;
+        uv_read_stop(stream);
+        conclude(r);
+}
+
+static void fail_to_start(struct rehearsal *r, int error)
+{
+        r->ended = true;
+        r->status = 1;
+        r->n = text_format(r->text, sizeof(r->text), "cannot run %s: %s", r->core->inherited.program,
+                           strerror(error));
+}
+
+static void on_end(void *user, int status)
+{
+        struct rehearsal *r = user;
+
+        r->ended = true;
+        r->status = status;
+        if (child_status_error(status))
+                fail_to_start(r, child_status_error(status));
+        uv_timer_stop(&r->patience);
+        conclude(r);
+}
+
+static void on_late(uv_timer_t *timer)
+{
+        struct rehearsal *r = timer->data;
+
+        r->late = true;
+        child_signal(r->child, SIGKILL);
+}
+
+/* Passes the names of the groups that run on this node to the trial, in an environment variable. A "*" marks
+ * a group that runs everywhere. The trial checks that the configuration file still defines these groups,
+ * because the new haven-core could not otherwise stop them. */
+static void tell_held(const struct core *core)
+{
+        char held[GROUPS_MAX * (NAME_SIZE + 2)];
+        size_t n = 0;
+
+        held[0] = '\0';
+        for (size_t i = 0; i < core->config->group_count; i++) {
+                const struct config_group *g = &core->config->group[i];
+                if (cluster_holds(core->brain, g->id))
+                        n += (size_t)snprintf(held + n, sizeof(held) - n, "%s%s%s", n ? " " : "", g->name,
+                                              g->everywhere ? "*" : "");
+        }
+        setenv(INHERIT_HELD, held, 1);
+}
+
+static void tell_copies(const struct core *core)
+{
+        char *names = core_copies_names(core);
+
+        setenv(INHERIT_COPIES, names, 1);
+        free(names);
+}
+
+/* Tells the trial, through an environment variable, if this node has a quorum only with the arbiter's vote.
+ * The trial then tests the arbiter. A working lease is not proof enough: the arbiter may be able to renew it,
+ * and yet be unable to vote in the election that follows the restart. */
+static void tell_alone(const struct core *core)
+{
+        instant now = instant_now();
+        struct survival s = cluster_survival(core->brain, now);
+
+        if (cluster_has_lease(core->brain, now) && s.arbiter_strong && s.votes - s.arbiter_present < s.needed)
+                setenv(INHERIT_ALONE, "1", 1);
+}
+
+static int spawn_trial(struct rehearsal *r, int error_fd)
+{
+        struct core *core = r->core;
+        char *argv[OPTIONS_ARGV];
+        struct options options = core->options;
+
+        options.ledger_layout = core->inherited.ledger->version;
+        options_argv(&options, core->inherited.program, argv);
+        tell_held(core);
+        tell_copies(core);
+        tell_alone(core);
+        const struct child_setup setup = {.loop = core->loop,
+                                          .argv = argv,
+                                          .environment = environ,
+                                          .stdin_fd = -1,
+                                          .output_fd = error_fd,
+                                          .discard_stdout = true,
+                                          .extra_fd = -1,
+                                          .on_exit = on_end,
+                                          .user = r};
+        int error = child_start(&setup, &r->child); /* The call copies the environment. */
+        unsetenv(INHERIT_HELD);
+        unsetenv(INHERIT_COPIES);
+        unsetenv(INHERIT_ALONE);
+        return error;
+}
+
+/* Starts the trial with its standard error connected to `words`. Returns 0 or a negative errno. */
+static int start_trial(struct rehearsal *r)
+{
+        int ends[2];
+
+        if (pipe2(ends, O_CLOEXEC) == -1)
+                return -errno;
+        int error = uv_pipe_open(&r->words, ends[0]);
+        if (error)
+                close(ends[0]);
+        else
+                error = spawn_trial(r, ends[1]);
+        close(ends[1]);
+        return error;
+}
+
+void core_restart(struct core *core, struct api_reply *reply)
+{
+        struct rehearsal *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
+
+        if (!r) {
+                api_reply_send(
+                        reply, -ENOENT,
+                        "havend cannot find its own executable to restart itself; stop havend and start it again");
+                return;
+        }
+        *r = (struct rehearsal){.core = core, .reply = reply, .open = 2};
+        uv_pipe_init(core->loop, &r->words, 0);
+        uv_timer_init(core->loop, &r->patience);
+        r->words.data = r->patience.data = r;
+        int error = start_trial(r);
+        if (error) {
+                fail_to_start(r, -error);
+                conclude(r);
+                return;
+        }
+        uv_timer_start(&r->patience, on_late, REHEARSAL_MS, 0);
+        uv_read_start((uv_stream_t *)&r->words, on_room, on_words);
+}
+
+/* Returns whether the ldirectord configuration files of the group's directors are valid, and prints the
+ * reason if not. The running haven-core keeps the last valid contents of such a file, but a new one has only
+ * the file itself. With an invalid file, it would empty a load balancing table that is working. */
+static bool has_plans(const struct config_group *g)
+{
+        struct plan plan;
+        char why[PLAN_WHY];
+
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                if (r->kind != RESOURCE_DIRECTOR || !r->director->ldirectord)
+                        continue;
+                int error = plan_take(r->director, &plan, why);
+                plan_free(&plan);
+                if (!error)
+                        continue;
+                fprintf(stderr,
+                        "director %s of group %s runs on this node and could not continue after a "
+                        "restart: %s\n",
+                        r->name, g->name, why);
+                return false;
+        }
+        return true;
+}
+
+/* Returns whether this haven-core could adopt `group`, which is running on this node, and prints the reason
+ * if not. `group` is one entry of INHERIT_HELD. */
+static bool goes_on_with(const struct core *core, char *group)
+{
+        char *star = strchr(group, '*');
+
+        if (star)
+                *star = '\0';
+        int i = config_find_group(core->config, group);
+        bool same = i >= 0 && core->config->group[i].everywhere == (star != NULL);
+        if (!same)
+                fprintf(stderr,
+                        "group %s runs on this node but %s %s; run 'haven stop %s' first, or undo "
+                        "the change\n",
+                        group, i < 0 ? "is no longer in" : "has a different 'everywhere' setting in",
+                        core->options.config, group);
+        return same && has_plans(&core->config->group[i]);
+}
+
+static bool goes_on_with_all(const struct core *core)
+{
+        const char *held = getenv(INHERIT_HELD);
+        char *group, *rest, *words = strdup(held ? held : "");
+        bool all = words != NULL;
+
+        rest = words;
+        while (all && (group = strsep(&rest, " ")))
+                all = group[0] == '\0' || goes_on_with(core, group);
+        free(words);
+        return all;
+}
+
+/* Returns false, and prints the reason, if the new haven-core would need etcd's vote and could not get it.
+ * Without that vote it would not be elected leader, and the groups on this node would stop. */
+static bool has_a_vote(struct core *core)
+{
+        char why[ETCD_TEXT];
+
+        if (!getenv(INHERIT_ALONE) || core->config->arbiter.kind != ARBITER_ETCD ||
+            core_arbiter_etcd_votes(core, why))
+                return true;
+        fprintf(stderr,
+                "cannot restart now: the other nodes are offline, so the restarted havend would need etcd's vote, which is unavailable: %s\n",
+                why);
+        return false;
+}
+
+/* Returns whether the state directory and the event journal are writable, and prints the reason if not. A new
+ * haven-core does not start unless it can open the journal, and has no vote until it has saved its state.
+ * Free space is not tested, because both steps also succeed on a full disk. */
+static bool can_write_state(const char *directory)
+{
+        char path[PATH_SIZE];
+        bool is_writable = faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) == 0;
+        int error = is_writable ? path_join(directory, PATH_EVENTS, path) : -errno;
+        const char *failed = error ? directory : path;
+
+        if (!error) {
+                int fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC);
+                if (fd != -1)
+                        close(fd);
+                else if (errno != ENOENT)
+                        error = -errno;
+        }
+        if (error)
+                fprintf(stderr,
+                        "cannot write to %s: %s; a restarted havend could not run, so make the state directory writable first\n",
+                        failed, strerror(-error));
+        return !error;
+}
+
+int core_rehearse(struct core *core)
+{
+        char text[STATE_TEXT], reason[KEY_REASON];
+        const char *copies = getenv(INHERIT_COPIES);
+        struct keyring keys;
+        struct state s;
+
+        if (key_load(core->config->key_path, &keys, reason) < 0) {
+                fprintf(stderr, "%s\n", reason);
+                return HAVEND_EXIT_CONFIG;
+        }
+        key_wipe(&keys);
+        if (!goes_on_with_all(core) || !core_copies_keep_names(copies ? copies : "", core->config, stderr))
+                return HAVEND_EXIT_CONFIG;
+        int error = state_load(core->options.state_dir, &s, text);
+        if (error && error != -ENOENT) {
+                fprintf(stderr, "%s\n", text);
+                return HAVEND_EXIT_FAILURE;
+        }
+        if ((!error && !core_understands(&s)) || !can_write_state(core->options.state_dir) ||
+            !has_a_vote(core))
+                return HAVEND_EXIT_FAILURE;
+        return HAVEND_EXIT_OK;
+}

@@ -1,0 +1,96 @@
+/* Implements `haven restart GROUP RESOURCE` in haven-core. The response is sent when the group is running
+ * again, or when the restart has failed. */
+#include "daemon/core/core.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+
+static void say_not_here(const struct core *core, int group, char *text, size_t size)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+
+        if (a && a->owner != NODE_NONE && a->owner != core->self)
+                text_format(text, size, "group %s is assigned to %s; run the command on that node", g->name,
+                            core->config->node[a->owner].name);
+        else
+                text_format(text, size, "group %s is not running on this node; see 'haven explain %s'",
+                            g->name, g->name);
+}
+
+/* Begins the restart. Returns the index of the group, or a negative errno with a message in `text`. */
+static int begin(struct core *core, const struct request *c, char *text, size_t size)
+{
+        int group = core_find_group(core, c->group, text, size);
+        int resource = group < 0 ? group : core_find_resource(core, group, c->resource, text, size);
+
+        if (resource < 0)
+                return resource;
+        const struct config_resource *r = &core->config->group[group].resource[resource];
+        const char *kind = resource_kind_name(r->kind);
+        if (!core_resource_is_separable(r)) {
+                text_format(text, size, "%s %s cannot be restarted by itself; use %s", kind, r->name,
+                            resource_kind_is_database(r->kind)
+                                    ? "'haven database restart'"
+                                    : "'haven stop' and 'haven start' for its group");
+                return -EINVAL;
+        }
+        if (!cluster_holds(core->brain, core->config->group[group].id)) {
+                say_not_here(core, group, text, size);
+                return -EINVAL;
+        }
+        const char *refusal =
+                core->started[group].restart
+                        ? "another restart in its group is in progress; try again when it has finished"
+                        : engine_restart(core->engine, group, (size_t)resource);
+        if (refusal) {
+                text_format(text, size, "cannot restart %s %s, because %s", kind, r->name, refusal);
+                return -EBUSY;
+        }
+        return group;
+}
+
+void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply)
+{
+        char text[NOTE_TEXT];
+        int group = begin(core, c, text, sizeof(text));
+
+        if (group < 0) {
+                api_reply_send(reply, group, text);
+                return;
+        }
+        core->started[group].restart = reply;
+        core_restarts_turn(core);
+}
+
+static const char *failure_of(const struct engine_report *r)
+{
+        switch (r->kind) {
+        case ENGINE_BROKEN:
+        case ENGINE_FAILED:
+        case ENGINE_ENDED:
+        case ENGINE_START_FAILED:
+        case ENGINE_STOP_FAILED: return r->text;
+        case ENGINE_RELEASED:
+        case ENGINE_STOPPED: return "the group was stopped on this node";
+        default: return NULL;
+        }
+}
+
+void core_restart_resource_report(struct core *core, const struct engine_report *r)
+{
+        struct api_reply *reply = core->started[r->group].restart;
+        char text[2 * NOTE_TEXT];
+
+        if (!reply || (r->kind != ENGINE_RESTARTED && !failure_of(r)))
+                return;
+        core->started[r->group].restart = NULL;
+        if (r->kind == ENGINE_RESTARTED) {
+                api_reply_send(reply, 0, "restarted");
+                return;
+        }
+        text_format(text, sizeof(text), "the restart did not complete: %s; see 'haven status'",
+                    failure_of(r));
+        api_reply_refuse(reply, API_ERROR_FAILED, text);
+}

@@ -1,0 +1,122 @@
+/* Moves client processes into cgroups on behalf of locks.c, in a worker thread of haven-core. */
+#include "daemon/core/control/run_cgroup.h"
+
+#include "base/child/worker.h"
+#include "api/library/run_commands.h"
+#include "resource/engine/exec/cgroup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Number of attempts to move a process. An attempt can fail because another command exits at the same moment
+ * and removes the empty parent cgroup. */
+#define ATTEMPTS 3
+
+struct run_cgroup_move {
+        struct run_cgroup_request request;
+        struct beside *thread;
+        char path[CGROUP_PATH];
+        int error;
+};
+
+/* Builds the path of the cgroup into which havend moves all processes of the group or lock `name`. A
+ * privileged client does not use it, and creates a sibling cgroup that is named after its PID instead. */
+static void make_path(const char *root, const char *name, char path[static CGROUP_PATH])
+{
+        runs_cgroup(root, name, path);
+        size_t used = strlen(path);
+        snprintf(path + used, CGROUP_PATH - used, "%s", used ? "/shared" : "");
+}
+
+static int add_process(const char *path, pid_t pid)
+{
+        char file[CGROUP_PATH + 16];
+        int error = resource_cgroup_make(path);
+
+        if (error)
+                return error;
+        snprintf(file, sizeof(file), "%s/cgroup.procs", path);
+        int fd = open(file, O_WRONLY | O_CLOEXEC);
+        if (fd == -1)
+                return -errno;
+        error = dprintf(fd, "%d", (int)pid) < 0 ? -errno : 0;
+        close(fd);
+        return error;
+}
+
+/* Returns whether the process belongs to the user. A connection can outlive the process that opened it, and
+ * another user's process can then reuse the PID. */
+static bool belongs_to(pid_t pid, uid_t uid)
+{
+        char path[32];
+        struct stat st;
+
+        snprintf(path, sizeof(path), "/proc/%d", (int)pid);
+        return stat(path, &st) == 0 && st.st_uid == uid;
+}
+
+static void move_process(void *user)
+{
+        struct run_cgroup_move *m = user;
+
+        for (int i = 0; i < ATTEMPTS; i++) {
+                m->error = belongs_to(m->request.pid, m->request.uid) ? add_process(m->path, m->request.pid)
+                                                                      : -ESRCH;
+                if (m->error != -ENOENT && m->error != -ENODEV)
+                        return;
+        }
+}
+
+static void on_moved(void *user)
+{
+        struct run_cgroup_move *m = user;
+
+        m->request.on_done(m->request.user, m->error);
+        beside_leave(m->thread, free);
+}
+
+int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_move **ret_move)
+{
+        if (!request->root[0])
+                return -EOPNOTSUPP;
+        /* The PID is 0 if the client is not visible in this PID namespace. Refuse it, because writing 0 to
+         * cgroup.procs would move haven-core itself. */
+        if (request->pid <= 0)
+                return -ESRCH;
+        struct run_cgroup_move *m = calloc(1, sizeof(*m));
+        if (!m)
+                return -ENOMEM;
+        m->request = *request;
+        make_path(request->root, request->name, m->path);
+        int error = beside_new(&(struct beside_setup){.loop = request->loop,
+                                                      .policy = SCHED_OTHER,
+                                                      .work = move_process,
+                                                      .on_done = on_moved,
+                                                      .user = m},
+                               &m->thread);
+        if (error) {
+                free(m);
+                return error;
+        }
+        beside_ask(m->thread);
+        *ret_move = m;
+        return 0;
+}
+
+void run_cgroup_cancel(struct run_cgroup_move *move)
+{
+        beside_leave(move->thread, free);
+}
+
+void run_cgroup_remove(const char *root, const char *name)
+{
+        char path[CGROUP_PATH];
+
+        make_path(root, name, path);
+        resource_cgroup_remove(path);
+}

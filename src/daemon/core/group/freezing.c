@@ -1,0 +1,170 @@
+/* Reports which groups cannot be frozen, and warns of repeated pauses (freezing.h). */
+#include "daemon/core/group/freezing.h"
+
+#include "base/duration.h"
+#include "base/text.h"
+#include "cluster/append.h"
+#include "cluster/timing/restart_cost.h"
+#include "config/resource/freeze.h"
+
+#include <string.h>
+
+#define CHECK_EVERY span_s(1)
+
+static const struct problem_type freeze_unavailable = {
+        .code = "freeze-unavailable",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 5,
+        .remedy =
+                "remove the cause, or set freeze-timeout = 0s in the group to accept that a short disturbance restarts it",
+};
+
+static const struct problem_type node_paused_repeatedly = {
+        .code = "node-paused-repeatedly",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "find out what pauses the machine, such as snapshots, live migrations, swapping or an overloaded host; the warning ends when fewer than 3 pauses lie within the last 24 hours",
+};
+
+/* Returns whether a resource keeps this node from freezing the group, and describes the cause in `text`. */
+static bool find_local_obstacle(const struct core *core, int group, char *text, size_t size)
+{
+        if (core->settings->group[group].freeze_timeout.us == 0)
+                return false;
+        for (size_t i = 0; i < engine_resource_count(core->engine, group); i++) {
+                struct engine_resource_view r = engine_resource(core->engine, group, i);
+                if (r.freeze_obstacle) {
+                        text_format(text, size, "%s %s on %s: %s", r.kind, r.name,
+                                    core->config->node[core->self].name, r.freeze_obstacle);
+                        return true;
+                }
+        }
+        return false;
+}
+
+void core_freezing_turn(struct core *core)
+{
+        char text[PROBLEM_TEXT_SIZE];
+        instant now = instant_now();
+
+        if (instant_before(now, core->freezing_due))
+                return;
+        core->freezing_due = instant_add(now, CHECK_EVERY);
+        for (int g = 0; g < (int)core->config->group_count; g++)
+                cluster_set_unfreezable(core->brain, (uint8_t)g,
+                                        find_local_obstacle(core, g, text, sizeof(text)));
+}
+
+static void describe(const struct core *core, int group, uint8_t node, struct freeze_outlook outlook,
+                     char *text, size_t size)
+{
+        text[0] = '\0';
+        switch (outlook.obstacle) {
+        case FREEZE_OBSTACLE_NONE: break;
+        case FREEZE_OBSTACLE_CONFIG: config_freeze_obstacle(&core->config->group[group], text, size); break;
+        case FREEZE_OBSTACLE_ARBITER: text_copy(text, size, FREEZE_WEAK_ARBITER_TEXT); break;
+        case FREEZE_OBSTACLE_NODE:
+                if (node != core->self || !find_local_obstacle(core, group, text, size))
+                        text_format(
+                                text, size,
+                                "%s cannot freeze one of its resources ('haven status' on that node shows why)",
+                                core->config->node[node].name);
+                break;
+        case FREEZE_OBSTACLE_DEPENDENCY:
+                text_format(text, size, "it depends on group %s, which cannot be frozen",
+                            core->config->group[outlook.other].name);
+                break;
+        case FREEZE_OBSTACLE_RELEASE:
+                text_format(text, size,
+                            "%s runs an earlier release of haven, or its release is not known yet",
+                            core->config->node[outlook.other].name);
+                break;
+        }
+}
+
+/* Returns the node that the report is about: the group's owner, or else this node if it may run the group. */
+static uint8_t subject_node(const struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+
+        if (a && a->owner != NODE_NONE && a->owner < core->config->node_count)
+                return a->owner;
+        return g->node_count == 0 || memchr(g->node, core->self, g->node_count) ? (uint8_t)core->self
+                                                                                : g->node[0];
+}
+
+void core_freezing_view(const struct core *core, int group, struct view_freezing *ret_view)
+{
+        uint8_t node = subject_node(core, group);
+        struct freeze_outlook outlook = cluster_freeze_outlook(core->brain, (uint8_t)group, node);
+
+        ret_view->configured = outlook.obstacle != FREEZE_OBSTACLE_CONFIG;
+        ret_view->possible = outlook.obstacle == FREEZE_OBSTACLE_NONE;
+        describe(core, group, node, outlook, ret_view->text, sizeof(ret_view->text));
+}
+
+/* Appends a line for each other node of the group that has found it cannot freeze the group. */
+static void explain_other_nodes(const struct core *core, int group, char *text, size_t size)
+{
+        const struct config_group *g = &core->config->group[group];
+        char why[PROBLEM_TEXT_SIZE];
+
+        for (size_t i = 0; i < g->node_count; i++) {
+                struct freeze_outlook outlook =
+                        cluster_freeze_outlook(core->brain, (uint8_t)group, g->node[i]);
+                if (outlook.obstacle != FREEZE_OBSTACLE_NODE || g->node[i] == subject_node(core, group))
+                        continue;
+                describe(core, group, g->node[i], outlook, why, sizeof(why));
+                append(text, size, "freezing after a move to %s: not possible: %s\n",
+                       core->config->node[g->node[i]].name, why);
+        }
+}
+
+void core_freezing_explain(const struct core *core, int group, char *text, size_t size)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct view_freezing view;
+        char timeout[SPAN_TEXT];
+
+        if (g->everywhere)
+                return; /* The group needs no lease, so it keeps running during a disturbance. */
+        core_freezing_view(core, group, &view);
+        if (view.possible)
+                append(text, size, "freezing: possible; a short disturbance freezes the group for up to %s\n",
+                       duration_readable(g->freeze_timeout, timeout));
+        else
+                append(text, size, "freezing: not possible, so a short disturbance restarts the group: %s\n",
+                       view.text);
+        explain_other_nodes(core, group, text, size);
+}
+
+/* A host without a freezer is ordinary, so the warning is only for groups whose settings rely on freezing. */
+static void examine_group(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        char object[PROBLEM_OBJECT_SIZE], why[PROBLEM_TEXT_SIZE];
+        struct problem_sink about = *to;
+
+        if (!config_relies_on_freezing(g) || !memchr(g->node, core->self, g->node_count) ||
+            !find_local_obstacle(core, group, why, sizeof(why)))
+                return;
+        text_format(object, sizeof(object), "group %s", g->name);
+        about.group = g->name;
+        about.object = object;
+        problem_raise(&about, &freeze_unavailable, "%s cannot be frozen: %s", g->name, why);
+}
+
+void core_freezing_problems(const struct core *core, const struct problem_sink *to)
+{
+        span longest = cluster_repeated_pause(core->brain, to->now);
+        char text[SPAN_TEXT];
+
+        for (int g = 0; g < (int)core->config->group_count; g++)
+                examine_group(core, g, to);
+        if (longest.us)
+                problem_raise(
+                        to, &node_paused_repeatedly,
+                        "%s was paused at least %d times in the last 24 hours; the longest of the last %d pauses took %s",
+                        to->node, PAUSES_REPEATED, PAUSES_REPEATED, duration_readable(longest, text));
+}

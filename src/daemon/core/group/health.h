@@ -1,0 +1,19 @@
+/* Keeps groups away from this node while a problem in the list of problems (problems/problems.h) predicts that they
+ * would fail to start here. Such a problem is said to disqualify the node. */
+#pragma once
+
+#include "daemon/core/core.h"
+
+/* What core_health_turn() remembers between its calls. A zeroed struct is the initial state. */
+struct health_marks {
+        struct groups disqualified; /* groups for which this node was reported as degraded */
+        /* groups that were recorded as having failed on this node at the previous call */
+        struct groups failed;
+};
+
+/* Reports changes in this node's eligibility to the state machine. Called in each turn, after the list of
+ * problems has been updated. */
+void core_health_turn(struct core *core);
+/* Returns the state of core_health_turn(), which is stored in problems/problems.c. Returns NULL before
+ * core_problems_open() and after core_problems_close(). */
+struct health_marks *core_health_marks(const struct core *core);

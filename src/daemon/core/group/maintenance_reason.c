@@ -1,0 +1,127 @@
+/* Records who has turned maintenance on, and why. The replicated state only says that maintenance is on, so
+ * the user name and the comment are stored in the replicated alert state. */
+#include "daemon/core/monitoring/watch.h"
+
+#include "api/view_text.h"
+#include "base/bytes.h"
+#include "base/duration.h"
+#include "base/text.h"
+#include "cluster/append.h"
+#include "daemon/core/group/maintenance.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Record format: version u8, user text, comment text, expiry time u64 (UTC in microseconds; 0: no time
+ * limit). Later releases may append fields. */
+#define RECORD_VERSION 1
+/* A record still counts for this long after its expiry time. The leader ends the maintenance by its own
+ * clock, which can differ from that of the node that wrote the record. */
+#define SLACK_US 60000000
+
+/* Returns the key of the record. `name` is empty for the whole cluster. */
+static uint64_t key_of(const char *type, const char *name)
+{
+        char text[2 * NAME_SIZE];
+
+        text_format(text, sizeof(text), "maintenance/%s/%s", type, name);
+        return board_key(BOARD_REASON, name[0] ? text : "maintenance");
+}
+
+static uint64_t key(const struct request *c)
+{
+        return c->group[0] ? key_of("group", c->group) : key_of("node", c->node);
+}
+
+static void write_reason(struct watching *w, const struct request *c)
+{
+        uint8_t bytes[1 + sizeof(c->who) + 1 + sizeof(c->text) + 1 + 8];
+        int64_t now = watching_time().wall_us;
+        struct writer out;
+
+        writer_init(&out, bytes, sizeof(bytes));
+        put_u8(&out, RECORD_VERSION);
+        put_text(&out, c->who);
+        put_text(&out, c->text);
+        put_u64(&out, c->lasts.us ? (uint64_t)(now + c->lasts.us) : 0);
+        board_put(w->board, key(c), BOARD_REASON, bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+}
+
+void core_maintenance_ordered(struct core *core, const struct request *c)
+{
+        char text[sizeof(c->who) + sizeof(c->text) + sizeof(c->resource) + SPAN_TEXT + 80], lasts[SPAN_TEXT];
+        struct watching *w = core->watching;
+
+        if (w && c->on)
+                write_reason(w, c);
+        else if (w)
+                board_erase(w->board, key(c), (uint32_t)(watching_time().wall_us / 1000000));
+        if (w)
+                keeper_changed(w->keeper);
+        snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",
+                 c->resource[0] ? " of resource " : "", c->resource, c->on ? "on" : "off",
+                 c->lasts.us ? " for " : "", c->lasts.us ? duration_readable(c->lasts, lasts) : "",
+                 c->who[0] ? c->who : "an unknown user", c->text[0] ? ": " : "", c->text);
+        core_tell(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
+                  c->group[0] ? c->group : c->node, 0, text);
+}
+
+static void add(char *text, size_t size, const char *before, const char *part, const char *after)
+{
+        size_t n = strlen(text);
+
+        if (part[0])
+                text_format(text + n, size - n, "%s%s%s%s", n ? ", " : "", before, part, after);
+}
+
+struct explanation {
+        char who[32], why[64];
+        char text[160]; /* `who`, `why` and the remaining time, for display */
+};
+
+/* Returns who turned the maintenance on and why, from the record with the key `record`. `left` is the
+ * remaining time, or zero. An expired record is ignored, because it can belong to an earlier maintenance: a
+ * node with an older release turns maintenance on without writing a new record. */
+static struct explanation read_reason(const struct core *core, uint64_t record, span left)
+{
+        const struct board_record *r = core->watching ? board_get(core->watching->board, record) : NULL;
+        struct explanation e = {0};
+        char remaining[AGE_TEXT] = "";
+        struct reader in;
+
+        reader_init(&in, r ? r->bytes : NULL, r ? r->n : 0);
+        uint8_t version = get_u8(&in);
+        get_text(&in, e.who, sizeof(e.who));
+        get_text(&in, e.why, sizeof(e.why));
+        int64_t until = (int64_t)get_u64(&in);
+        if (in.failed || version != RECORD_VERSION || (until && until + SLACK_US < watching_time().wall_us))
+                e.who[0] = e.why[0] = '\0';
+        if (left.us)
+                age_format(left.us, remaining);
+        add(e.text, sizeof(e.text), "", e.why, "");
+        add(e.text, sizeof(e.text), "by ", e.who, "");
+        add(e.text, sizeof(e.text), "", remaining, " remaining");
+        return e;
+}
+
+void core_maintenance_view(const struct core *core, struct view *v)
+{
+        const struct document *d = cluster_document(core->brain);
+
+        v->maintenance = d->maintenance;
+        if (!d->maintenance)
+                return;
+        struct explanation e = read_reason(core, key_of("", ""), d->maintenance_left);
+        text_copy(v->maintenance_who, sizeof(v->maintenance_who), e.who);
+        text_copy(v->maintenance_why, sizeof(v->maintenance_why), e.why);
+        text_copy(v->maintenance_text, sizeof(v->maintenance_text), e.text);
+}
+
+void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
+                                    char *text, size_t size)
+{
+        struct explanation e = read_reason(core, key_of(type, name), left);
+
+        if (e.text[0])
+                append(text, size, " (%s)", e.text);
+}

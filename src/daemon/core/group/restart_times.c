@@ -1,0 +1,79 @@
+/* Saves and restores the measured restart times of the groups (restart_times.h). */
+#include "daemon/core/group/restart_times.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "cluster/timing/restart_cost.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define LINE_SIZE 52
+#define TIME_MOST span_s(30 * 86400LL) /* a longer time in the file is damage */
+
+/* Returns the group's times, or zeros for a cheap restart, so that fast groups cause no writes. */
+static struct restart_times times_to_save(const struct core *core, size_t group)
+{
+        struct restart_times t = cluster_restart_times(core->brain, (uint8_t)group);
+
+        return span_add(t.start, t.stop).us >= RESTART_CHEAP.us ? t : (struct restart_times){0};
+}
+
+/* The file is not synced, because it is irrelevant after a power failure. */
+static void save(const struct core *core)
+{
+        char path[PATH_SIZE];
+        FILE *file =
+                path_join(core->options.run_dir, PATH_RESTART_TIMES, path) == 0 ? fopen(path, "we") : NULL;
+
+        for (size_t g = 0; file && g < core->config->group_count; g++) {
+                struct restart_times t = times_to_save(core, g);
+                if (t.start.us || t.stop.us)
+                        fprintf(file, "%08" PRIx32 " %" PRId64 " %" PRId64 "\n", core->config->group[g].id,
+                                t.start.us, t.stop.us);
+        }
+        if (!file || fclose(file) != 0)
+                log_warning(
+                        "cannot write %s/%s: %s; after 'haven restart', automatic tuning might choose a failure timeout that is too short for slow groups",
+                        core->options.run_dir, PATH_RESTART_TIMES, strerror(errno));
+}
+
+void core_restart_times_turn(struct core *core)
+{
+        int64_t sum = 0;
+
+        for (size_t g = 0; g < core->config->group_count; g++) {
+                struct restart_times t = times_to_save(core, g);
+                sum += t.start.us + t.stop.us;
+        }
+        if (sum != core->restart_times_sum)
+                save(core);
+        core->restart_times_sum = sum;
+}
+
+static void recall_line(struct core *core, const char *line)
+{
+        struct restart_times t;
+        uint32_t id;
+
+        if (sscanf(line, "%" SCNx32 " %" SCNd64 " %" SCNd64, &id, &t.start.us, &t.stop.us) != 3 ||
+            t.start.us < 0 || t.stop.us < 0 || t.start.us > TIME_MOST.us || t.stop.us > TIME_MOST.us)
+                return;
+        for (size_t g = 0; g < core->config->group_count; g++)
+                if (core->config->group[g].id == id)
+                        cluster_restart_times_restore(core->brain, (uint8_t)g, t);
+}
+
+void core_restart_times_recall(struct core *core)
+{
+        char path[PATH_SIZE], text[GROUPS_MAX * LINE_SIZE + 1], *rest;
+
+        if (path_join(core->options.run_dir, PATH_RESTART_TIMES, path) < 0)
+                return;
+        ssize_t n = file_read(path, text, sizeof(text) - 1);
+        text[n > 0 ? n : 0] = '\0';
+        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+                recall_line(core, line);
+}

@@ -1,0 +1,176 @@
+/* Delays the stop of a group until the commands that `haven run` has started for that group have exited.
+ *
+ * Each such command holds a shared lock on one byte of the file "runs"; the offset is the group's ID. The
+ * kernel releases the lock when `haven run` exits for any reason, and the lock survives a restart of
+ * haven-core. Only root can open the file, because a lock keeps a group from moving. */
+#include "daemon/core/core.h"
+
+#include "base/handle.h"
+#include "base/log.h"
+#include "api/library/run_commands.h"
+#include "resource/engine/exec/cgroup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LOOK_EACH_MS 10
+
+struct runs {
+        struct core *core;
+        uv_timer_t timer;
+        int fd; /* -1 if the file could not be opened */
+        /* the previous file after it was deleted, kept open because commands may still have locks on it;
+         * otherwise -1 */
+        int before;
+        size_t count;
+        /* IDs of the groups whose stop is waiting for commands; IDs are used because a reload can change
+         * indices */
+        uint32_t stopping[GROUPS_MAX];
+};
+
+static int open_file(const struct core *core)
+{
+        char path[PATH_SIZE];
+
+        return path_join(core->options.run_dir, RUNS_FILE, path) < 0
+                       ? -1
+                       : open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+}
+
+void core_runs_look(struct core *core)
+{
+        struct runs *r = core->runs;
+        struct stat st;
+
+        if (r->fd == -1 || fstat(r->fd, &st) == -1 || st.st_nlink > 0)
+                return;
+        if (r->before != -1)
+                close(r->before);
+        r->before = r->fd;
+        r->fd = open_file(core);
+}
+
+int core_runs_open(struct core *core)
+{
+        struct runs *r = calloc(1, sizeof(*r));
+
+        if (!r)
+                return -ENOMEM;
+        r->core = core;
+        r->before = -1;
+        r->fd = open_file(core);
+        if (r->fd == -1)
+                log_warning("cannot open %s/%s: %s; 'haven run' will not start programs on this node",
+                            core->options.run_dir, RUNS_FILE, strerror(errno));
+        uv_timer_init(core->loop, &r->timer);
+        r->timer.data = r;
+        core->runs = r;
+        return 0;
+}
+
+void core_runs_close(struct core *core)
+{
+        if (!core->runs)
+                return;
+        if (core->runs->fd != -1)
+                close(core->runs->fd);
+        if (core->runs->before != -1)
+                close(core->runs->before);
+        uv_close((uv_handle_t *)&core->runs->timer, loop_free_data);
+        core->runs = NULL;
+}
+
+static bool is_locked(int fd, uint32_t group)
+{
+        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = group, .l_len = 1};
+
+        return fd != -1 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+static bool any_runs(const struct runs *r, uint32_t group)
+{
+        return is_locked(r->fd, group) || is_locked(r->before, group);
+}
+
+bool core_runs_any(const struct core *core, int group)
+{
+        return any_runs(core->runs, core->config->group[group].id);
+}
+
+/* Kills any processes that a killed `haven run` has left behind. */
+static void kill_leftovers(const struct core *core, int group)
+{
+        char path[CGROUP_PATH];
+
+        runs_cgroup(core->inherited.ledger->cgroup_root, core->config->group[group].name, path);
+        if (cgroup_populated(path))
+                resource_cgroup_kill(path);
+}
+
+static void stop_now(struct core *core, int group)
+{
+        kill_leftovers(core, group);
+        engine_stop(core->engine, group);
+}
+
+/* Returns whether the stop must wait for a command. It never waits beyond the end of the lease. */
+static bool must_wait(struct core *core, uint32_t group)
+{
+        return any_runs(core->runs, group) &&
+               !instant_reached(instant_now(), ledger_lease_end(core->inherited.ledger));
+}
+
+static void on_look(uv_timer_t *timer)
+{
+        struct runs *r = timer->data;
+        struct core *core = r->core;
+
+        for (size_t i = r->count; i-- > 0;) {
+                uint32_t id = r->stopping[i];
+                if (must_wait(core, id))
+                        continue;
+                r->stopping[i] = r->stopping[--r->count];
+                for (size_t g = 0; g < core->config->group_count; g++)
+                        if (core->config->group[g].id == id)
+                                stop_now(core, (int)g);
+        }
+        if (r->count == 0)
+                uv_timer_stop(timer);
+}
+
+void core_runs_stop(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct runs *r = core->runs;
+
+        for (size_t i = 0; i < r->count; i++)
+                if (r->stopping[i] == g->id)
+                        return;
+        if (!must_wait(core, g->id)) {
+                stop_now(core, group);
+                return;
+        }
+        r->stopping[r->count++] = g->id;
+        core_tell(
+                core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
+                "waiting for the programs started by 'haven run' to exit before the group stops; the programs have been notified");
+        uv_timer_start(&r->timer, on_look, LOOK_EACH_MS, LOOK_EACH_MS);
+}
+
+void core_runs_freeze(struct core *core, int group, struct epoch epoch)
+{
+        if (must_wait(core, core->config->group[group].id)) {
+                core_event(core, &(struct cluster_event){
+                                         .kind = CLUSTER_EV_FROZEN,
+                                         .group = (uint8_t)group,
+                                         .epoch = epoch,
+                                         .text = "programs started by 'haven run' must exit first"});
+                return;
+        }
+        kill_leftovers(core, group);
+        engine_freeze(core->engine, group);
+}

@@ -1,0 +1,140 @@
+/* Shares the results of the health checks of nodes and groups, so that every node can show all of them. The
+ * records are for display only. A record is written only when a result changes, and is valid only while its
+ * author is online and has not restarted. */
+#include "daemon/core/monitoring/watch.h"
+
+#include "api/view_json.h"
+#include "base/text.h"
+#include "monitor/watch/check_record.h"
+
+#define RECORDS_MAX 1024 /* limit for the whole cluster, so that space remains for alerts */
+
+/* Returns the key of a check's record. `g` is NULL for a check of the node itself. Each incarnation has its
+ * own keys, because the logical clock can repeat a value after a restart, and the other nodes would then keep
+ * the old record. */
+static uint64_t key_of(const struct watching *w, int node, const struct config_group *g,
+                       const struct config_check *check)
+{
+        struct incarnation now = cluster_incarnation(w->core->brain, (uint8_t)node);
+        char name[256];
+
+        text_format(name, sizeof(name), "%s\n%llu.%u\n%s\n%s", w->core->config->node[node].name,
+                    (unsigned long long)now.boot, (unsigned)now.core, g ? g->name : "", check->name);
+        return board_key(BOARD_CHECK, name);
+}
+
+static bool read_current(const struct watching *w, int node, uint64_t key, struct check_record *ret_record)
+{
+        struct incarnation now = cluster_incarnation(w->core->brain, (uint8_t)node);
+        const struct board_record *r = board_get(w->board, key);
+
+        return r && check_record_decode(r->bytes, r->n, ret_record) && ret_record->boot == now.boot &&
+               ret_record->core == now.core;
+}
+
+/* Updates the check's record if the result has changed. Returns false if the check has no result on this
+ * node, or if the record cannot be stored. */
+static bool publish(struct watching *w, uint64_t key, const struct config_check *check)
+{
+        const struct core *core = w->core;
+        uint8_t bytes[CHECK_RECORD_MAX];
+        char text[REASON_TEXT];
+        struct check_result result;
+        struct check_record r;
+
+        if (!core->checker || !checker_result(core->checker, check->id, &result, text) ||
+            result.state == VERDICT_UNKNOWN)
+                return false;
+        bool up = result.state == VERDICT_UP;
+        if (read_current(w, core->self, key, &r) && r.up == up && (up || r.reason == (uint8_t)result.reason))
+                return true;
+        if (!board_get(w->board, key) && board_count(w->board, BOARD_CHECK) >= RECORDS_MAX)
+                return false;
+        struct incarnation self = cluster_incarnation(core->brain, (uint8_t)core->self);
+        int64_t wall_us = watching_time().wall_us;
+        r = (struct check_record){.boot = self.boot,
+                                  .core = self.core,
+                                  .up = up,
+                                  .reason = (uint8_t)result.reason,
+                                  .since_us = wall_us - span_between(result.since, instant_now()).us};
+        /* Omit the text of a success. It contains a response time or a reading, which would soon be
+         * outdated. */
+        text_copy(r.text, sizeof(r.text), up ? "" : text);
+        return board_put(w->board, key, BOARD_CHECK, bytes, check_record_encode(&r, bytes),
+                         (uint32_t)(wall_us / 1000000)) == 0;
+}
+
+static bool is_among(const uint64_t *keys, size_t count, uint64_t key)
+{
+        for (size_t i = 0; i < count; i++)
+                if (keys[i] == key)
+                        return true;
+        return false;
+}
+
+void watching_publish_checks(struct watching *w)
+{
+        const struct config *c = w->core->config;
+        const struct config_node *n = &c->node[w->core->self];
+        uint64_t keys[RECORDS_MAX], from = 0;
+        size_t count = 0;
+
+        for (size_t i = 0; i <= c->group_count; i++) {
+                const struct config_group *g = i > 0 ? &c->group[i - 1] : NULL;
+                for (size_t k = 0; k < (g ? g->check_count : n->check_count) && count < RECORDS_MAX; k++) {
+                        const struct config_check *check = g ? &g->check[k] : &n->check[k];
+                        uint64_t key = key_of(w, w->core->self, g, check);
+                        if (publish(w, key, check))
+                                keys[count++] = key;
+                }
+        }
+        for (const struct board_record *r; (r = board_next(w->board, BOARD_CHECK, from));) {
+                uint64_t key = r->key;
+                if (r->author == n->id && !is_among(keys, count, key))
+                        board_erase(w->board, key, (uint32_t)(watching_time().wall_us / 1000000));
+                from = key + 1;
+                if (from == 0)
+                        break;
+        }
+}
+
+/* Appends the result of one check on `node` to `report`. A group's check is omitted if it has no result on
+ * that node, because it usually runs on one node only. */
+static void report_check(const struct watching *w, int node, bool online, const struct config_group *g,
+                         const struct config_check *check, json_t *report)
+{
+        const struct config_node *n = &w->core->config->node[node];
+        struct check_record r = {0};
+        bool known = online && read_current(w, node, key_of(w, node, g, check), &r);
+        int64_t age = known ? span_max(span_us(watching_time().wall_us - r.since_us), SPAN_ZERO).us : -1;
+        const char *state = r.up ? "up" : "down", *no_result = online ? "" : "the node is offline";
+
+        if (known || !g)
+                json_array_append_new(report,
+                                      json_pack("{s:s, s:s?, s:s, s:s, s:I, s:o}", "node", n->name, "group",
+                                                g ? g->name : NULL, "name", check->name, "state",
+                                                known ? state : "unknown", "age_us", (json_int_t)age, "text",
+                                                text_to_json(known ? r.text : no_result)));
+}
+
+json_t *watching_report_checks(const struct watching *w)
+{
+        const struct core *core = w->core;
+        const struct config *c = core->config;
+        json_t *report = json_array();
+        char text[NOTE_TEXT];
+
+        for (int node = 0; node < (int)c->node_count; node++) {
+                const struct config_node *n = &c->node[node];
+                if (node == core->self || !n->name[0])
+                        continue;
+                bool online = cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) !=
+                              NODE_OFFLINE;
+                for (size_t k = 0; k < n->check_count; k++)
+                        report_check(w, node, online, NULL, &n->check[k], report);
+                for (const struct config_group *g = c->group; online && g < c->group + c->group_count; g++)
+                        for (size_t k = 0; k < g->check_count; k++)
+                                report_check(w, node, online, g, &g->check[k], report);
+        }
+        return report;
+}

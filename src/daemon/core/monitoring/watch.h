@@ -1,0 +1,79 @@
+/* Internal header for the files of haven-core that deal with monitoring and alerts (watch*.c). They share the
+ * state of the watched services, the alert queue (`desk`), and the replicated alert state (`board`). The
+ * replicated alert state is what carries failures and pending alerts to all nodes. */
+#pragma once
+
+#include "monitor/alert/alert_queue.h"
+#include "monitor/alert/delivery_probe.h"
+#include "daemon/core/core.h"
+#include "daemon/core/file_saver.h"
+#include "base/problem/list.h"
+#include "monitor/watch/alert_state.h"
+#include "monitor/watch/watch.h"
+
+#define WATCH_CHECKS 0x80000000U /* set in the ID of every check that belongs to a watch */
+
+/* Maps the ID of a check to the watched service that it belongs to. */
+struct watch_check_id {
+        uint32_t id;
+        uint32_t watched; /* index of the watched service in `watches` */
+        uint8_t check;
+};
+
+struct watching {
+        struct core *core;
+        struct board *board;
+        struct watches *watches;
+        struct desk *desk;
+        struct alert_probes *probes; /* NULL until an alert is configured */
+        struct keeper *keeper;
+        uv_timer_t step; /* next evaluation of which notifications are due */
+        /* fires every second, to update whether this node delivers the alerts and to announce problems */
+        uv_timer_t tick;
+        int handles; /* timers that libuv has not closed yet, during shutdown */
+        size_t id_count;
+        struct watch_check_id *id; /* sorted by ID */
+        uint64_t *key;             /* for each watched service, the key of its record in `board` */
+        instant leads_since;       /* INSTANT_NEVER unless this node is the leader and has a lease */
+        instant leader_seen;
+        instant marks_counted; /* when this node last rewrote the remaining time of silences */
+        /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
+         * measured yet. */
+        int64_t wall_at_zero_us;
+        struct problem_list
+                /* Problems that were announced and have since disappeared, but not for long enough to
+                 * announce their end. In these entries, `since_us` is the instant at which the problem
+                 * disappeared. */
+                absent;
+};
+
+struct watch_time watching_time(void);
+/* Sets a mark (an acknowledgment, a silence or a disabled check) for all nodes. Returns 0 or a negative
+ * errno. */
+int watching_mark(struct watching *w, const struct watch_mark *mark);
+/* Removes a mark for all nodes. */
+void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *about);
+/* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
+ * that an outside program sends to haven. This function and the next two are defined in trap_results.c. */
+void watching_note_told(struct watching *w, const struct watch_check_id *k,
+                        const struct check_result *result);
+/* Passes the recorded trap to a check that is starting on this node. */
+void watching_remember(struct watching *w, const struct watch_check_id *k);
+/* Erases the recorded traps of checks that are no longer configured. */
+void watching_forget_strangers(struct watching *w);
+/* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
+ * problem_alerts.c. */
+void watching_announce_problems(struct watching *w, enum desk_role role);
+/* Shares the results of this node's checks and of its groups' checks. Called once a second. Defined in
+ * check_results.c. */
+void watching_publish_checks(struct watching *w);
+/* Returns the results of the checks that run on other nodes, as a new JSON array. */
+json_t *watching_report_checks(const struct watching *w);
+
+/* The number of services of a watch in each state, as reported by the node that runs the watch. */
+struct watch_summary {
+        char node[NAME_SIZE];
+        uint16_t up, down, unknown;
+};
+/* Returns false if no node has reported a summary of the watch. */
+bool watching_summary(const struct watching *w, int watch, struct watch_summary *ret_summary);

@@ -1,0 +1,403 @@
+/* Raises the problems of the interfaces and gateways that virtual IPs use, and decides whether this node is
+ * cut off from its clients.
+ *
+ * A gateway that does not reply may itself have failed, and moving the groups would then not help. A node
+ * therefore counts as cut off only if another node can reach the gateway. The nodes learn this from each
+ * other's lists of problems. Every node reports an unresponsive gateway immediately, as an unconfirmed
+ * problem, and probes the gateway every second while another node reports it. So if another node does not
+ * report the problem for several seconds, that node must be able to reach the gateway. Only then do the
+ * groups move. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+#include "config/node_overrides.h"
+#include "net/address/reachability.h"
+
+#include <string.h>
+
+#define MISSES_TO_SUSPECT  2
+#define MISSES_TO_CONFIRM  5
+#define REPLIES_TO_RECOVER 3
+
+/* This node counts as cut off when it has collected EVIDENCE_NEEDED points against one other node. Each probe
+ * of the gateway that fails here, while that node seems to reach the gateway, adds one of the amounts below.
+ * Probes are one second apart. EVIDENCE_LINK_UP is the normal amount. */
+#define EVIDENCE_NEEDED  16
+#define EVIDENCE_LINK_UP 1
+/* Points per probe if the other node's heartbeats do not arrive on the interface either. */
+#define EVIDENCE_LINK_DOWN 4
+/* Points per probe if the gateway has never replied to this node, and no group that uses the gateway runs
+ * here. No group has to move in that case, and a quick decision keeps groups from failing back to this
+ * node. */
+#define EVIDENCE_NEW 8
+
+#define INTERFACE_FAULTS_MAX 32
+
+_Static_assert(NODES_MAX <= SURVEY_NODES_MAX && GROUPS_MAX <= 64,
+               "the survey has room for all nodes and groups");
+
+static const struct problem_type interface_missing = {
+        .code = "interface-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy = "configure the interface on that node, or correct the 'device' setting of the address",
+};
+
+static const struct problem_type interface_down = {
+        .code = "interface-down",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy = "check the cable and the switch port, and enable the interface with 'ip link set NAME up'",
+};
+
+static const struct problem_type gateway_unreachable = {
+        .code = "gateway-unreachable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "check the switch port and the VLAN of that node, and the gateway itself",
+};
+
+static const struct problem_type neighbor_unreachable = {
+        .code = "neighbor-unreachable",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "start the host that does not reply, or remove that host from the 'verify' setting of the virtual IP",
+};
+
+static bool has_node(const struct config_group *g, int node)
+{
+        return memchr(g->node, node, g->node_count) != NULL;
+}
+
+static uint64_t groups_of(const struct core *core, int node)
+{
+        uint64_t groups = 0;
+
+        for (size_t g = 0; g < core->config->group_count; g++)
+                groups |= (uint64_t)has_node(&core->config->group[g], node) << g;
+        return groups;
+}
+
+static bool is_online(const struct core *core, int node, instant now)
+{
+        char text[NOTE_TEXT];
+
+        return cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
+}
+
+/* Returns a copy of `to` for reporting a fault of `object` that affects the groups in the bit mask `groups`.
+ * If exactly one group is affected, the problem names it. A fault that affects several groups is reported
+ * once, without a group. */
+static struct problem_sink sink_for(const struct core *core, const struct problem_sink *to, uint64_t groups,
+                                    const char *object)
+{
+        struct problem_sink about = *to;
+
+        about.object = object;
+        if (__builtin_popcountll(groups) == 1)
+                about.group = core->config->group[__builtin_ctzll(groups)].name;
+        return about;
+}
+
+/* Returns whether a problem that affects `groups` may be marked with `disqualifies`, which keeps groups away
+ * from this node. The mark applies either to the one group that the problem names or to all groups of the
+ * node. For any other set of groups, it would also keep away groups that are not affected. */
+static bool can_disqualify(const struct core *core, uint64_t groups)
+{
+        return __builtin_popcountll(groups) == 1 || groups == groups_of(core, core->self);
+}
+
+/* Returns the first unicast heartbeat link on the interface, or -1. If `family` is not 0, only links of that
+ * address family are considered. */
+static int link_on(struct core *core, const char *device, sa_family_t family)
+{
+        char name[TAKEOVER_NAME];
+        bool carrier;
+
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                const struct ip *own = config_link_local_ip(core->config, link, core->self);
+                if (own && core->config->link[link].kind == LINK_UDP && (!family || own->family == family) &&
+                    takeover_interface_of(core->takeover, own, name, &carrier) && !strcmp(name, device))
+                        return link;
+        }
+        return -1;
+}
+
+/* --- Address roles and interfaces --- */
+
+struct interface_faults {
+        size_t count;
+        struct interface_fault {
+                char object[PROBLEM_OBJECT_SIZE];
+                const struct address *address;
+                uint64_t groups;
+        } item[INTERFACE_FAULTS_MAX];
+};
+
+static void add_interface_fault(struct interface_faults *faults, const struct config_resource *r,
+                                const struct address *a, uint64_t group)
+{
+        const char *device = address_ifindex(a) ? address_device(a) : config_as_address(r)->device;
+        struct ip network = ip_network(&config_as_address(r)->ip, config_as_address(r)->prefix);
+        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
+        size_t i = 0;
+
+        if (device[0])
+                text_format(object, sizeof(object), "interface %s", device);
+        else
+                text_format(object, sizeof(object), "network %s/%u", ip_format(&network, ip),
+                            config_as_address(r)->prefix);
+        while (i < faults->count && strcmp(faults->item[i].object, object) != 0)
+                i++;
+        if (i == INTERFACE_FAULTS_MAX)
+                return;
+        if (i == faults->count) {
+                faults->item[faults->count++] = (struct interface_fault){.address = a};
+                text_copy(faults->item[i].object, sizeof(faults->item[i].object), object);
+        }
+        faults->item[i].groups |= group;
+}
+
+static void raise_interface_fault(const struct core *core, const struct problem_sink *to,
+                                  const struct interface_fault *f)
+{
+        const struct problem_sink about = sink_for(core, to, f->groups, f->object);
+        const struct problem_type *type = address_ifindex(f->address) ? &interface_down : &interface_missing;
+
+        problem_raise(&about, type, "%s cannot serve virtual IPs: %s", to->node, address_text(f->address))
+                ->disqualifies = can_disqualify(core, f->groups);
+}
+
+static enum address_holder holder_of(const struct core *core, int group, instant now, int *ret_owner)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        char text[NOTE_TEXT];
+        enum group_state state = cluster_group(core->brain, (uint8_t)group, now, text, sizeof(text));
+
+        if (g->everywhere)
+                return HOLDER_UNKNOWN;
+        if (state == GROUP_STARTED && a && a->owner != NODE_NONE) {
+                *ret_owner = a->owner;
+                return a->owner == core->self ? HOLDER_SELF : HOLDER_PEER;
+        }
+        for (size_t i = 0; state == GROUP_STOPPED && i < g->node_count; i++)
+                if (!is_online(core, g->node[i], now))
+                        /* A node of the group is offline, so the group might be running on the other side of
+                         * a network partition. */
+                        return HOLDER_UNKNOWN;
+        return state == GROUP_STOPPED ? HOLDER_NOBODY : HOLDER_UNKNOWN;
+}
+
+static void assign_roles(struct core *core, int group, instant now, struct interface_faults *faults)
+{
+        const struct config_group *g = &core->config->group[group];
+        uint64_t bit = (uint64_t)has_node(g, core->self) << group;
+        enum address_holder holder = HOLDER_UNKNOWN;
+        size_t index = 0;
+        int owner = -1;
+
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                struct address *a =
+                        r->kind == RESOURCE_ADDRESS ? engine_address(core->engine, group, index++) : NULL;
+                if (!a)
+                        continue;
+                if (index == 1 && bit)
+                        holder = holder_of(core, group, now, &owner);
+                struct address_role role = {.group = bit, .holder = holder};
+                int link = holder == HOLDER_PEER
+                                   ? link_on(core, address_device(a), config_as_address(r)->ip.family)
+                                   : -1;
+                const struct ip *peer = link >= 0 ? config_link_local_ip(core->config, link, owner) : NULL;
+                if (peer)
+                        role.peer = *peer;
+                else if (holder == HOLDER_PEER)
+                        /* This node does not know the active node's address on this network, so it cannot
+                         * tell that node's replies from those of another host. Only the active node then
+                         * checks the virtual IP. */
+                        role.holder = HOLDER_UNKNOWN;
+                address_set_role(a, &role);
+                if (bit && !address_carrier(a))
+                        add_interface_fault(faults, r, a, bit);
+        }
+}
+
+/* --- Gateways --- */
+
+/* Returns whether `node` reports any problem about `object`, which names a gateway or another neighbor on the
+ * network. */
+static bool reports(const struct core *core, int node, const char *object)
+{
+        const struct problem_list *list = core_problems(core);
+
+        for (size_t i = 0; i < list->count; i++)
+                if (!strcmp(list->item[i].object, object) &&
+                    !strcmp(list->item[i].node, core->config->node[node].name))
+                        return true;
+        return false;
+}
+
+/* Returns whether the absence of a gateway problem in the report of `node` proves nothing. That is the case
+ * if its report is missing, or if it has no usable interface or no gateway for `groups`, so that it cannot be
+ * probing the gateway. */
+static bool cannot_tell(const struct core *core, int node, uint64_t groups)
+{
+        const struct problem_list *list = core_problems(core);
+
+        for (size_t i = 0; i < list->count; i++) {
+                const struct problem *p = &list->item[i];
+                if (strcmp(p->node, core->config->node[node].name) != 0)
+                        continue;
+                int group = config_find_group(core->config, p->group);
+                if (group >= 0 && !(groups >> group & 1))
+                        continue;
+                if (!strcmp(p->code, "report-missing") || !strcmp(p->code, interface_down.code) ||
+                    !strcmp(p->code, interface_missing.code) ||
+                    (!strcmp(p->code, gateway_unreachable.code) &&
+                     !strncmp(p->object, "node ", strlen("node "))))
+                        return true;
+        }
+        return false;
+}
+
+static bool is_cluster_node(const struct core *core, const struct ip *ip)
+{
+        for (size_t i = 0; i < core->config->node_count; i++)
+                for (size_t j = 0; j < core->config->node[i].address_count; j++)
+                        if (ip_equal(config_local_ip(&core->config->node[i],
+                                                     &core->config->node[i].address[j]),
+                                     ip))
+                                return true;
+        return false;
+}
+
+static bool link_is_down(const struct core *core, int node, int link, instant now)
+{
+        span silent;
+        enum link_state state =
+                link < 0 ? LINK_UP : cluster_link(core->brain, (uint8_t)node, (uint8_t)link, now, &silent);
+
+        return state != LINK_UP && state != LINK_LATE;
+}
+
+/* Returns whether a network link to the node works. Serial and disk links carry no problem reports, so the
+ * last report of a node that is reachable only over them may be outdated. */
+static bool receives_reports(const struct core *core, int node, instant now)
+{
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                enum link_kind kind = core->config->link[link].kind;
+                if (kind != LINK_SERIAL && kind != LINK_DISK &&
+                    config_link_shared(core->config, link, core->self, node) &&
+                    !link_is_down(core, node, link, now))
+                        return true;
+        }
+        return false;
+}
+
+static void compare_with_peers(struct core *core, struct neighbor *n, const char *object, instant now)
+{
+        bool fails = n->misses > 0 && n->is_essential && !n->error && !is_cluster_node(core, &n->ip);
+        bool is_new = n->answered.us == INSTANT_LONG_AGO.us && !n->serves;
+        int link = link_on(core, n->device, 0);
+
+        n->urgent = false;
+        if (n->replies >= REPLIES_TO_RECOVER || (!n->is_essential && n->misses > 0))
+                n->cut_off = false;
+        for (int i = 0; i < (int)core->config->node_count; i++) {
+                bool is_peer = i != core->self && groups_of(core, i) & n->groups && is_online(core, i, now);
+                bool down = is_peer && link_is_down(core, i, link, now),
+                     silent = is_peer && reports(core, i, object);
+
+                n->urgent |= down || silent;
+                if (!fails || !is_peer || silent || cannot_tell(core, i, n->groups) ||
+                    !receives_reports(core, i, now))
+                        n->evidence[i] = 0;
+                else if (n->missed && !n->cut_off)
+                        n->evidence[i] += is_new ? EVIDENCE_NEW
+                                          : down ? EVIDENCE_LINK_DOWN
+                                                 : EVIDENCE_LINK_UP;
+                n->cut_off |= n->evidence[i] >= EVIDENCE_NEEDED;
+        }
+}
+
+static void examine_neighbor(struct core *core, const struct problem_sink *to, struct neighbor *n)
+{
+        char object[PROBLEM_OBJECT_SIZE] = "", ip[IP_TEXT];
+        const struct problem_sink about = sink_for(core, to, n->groups, object);
+        const struct problem_type *type = n->is_essential ? &gateway_unreachable : &neighbor_unreachable;
+        struct problem *p;
+
+        text_format(object, sizeof(object), "%s %s", n->is_gateway ? "gateway" : "neighbor",
+                    ip_format(&n->ip, ip));
+        compare_with_peers(core, n, object, to->now);
+        if (!n->cut_off && n->answered.us != INSTANT_LONG_AGO.us &&
+            n->misses < (n->urgent ? 1 : MISSES_TO_SUSPECT))
+                return;
+        if (n->error)
+                p = problem_raise(&about, type, "%s cannot probe %s on %s: %s", to->node, ip, n->device,
+                                  strerror(-n->error));
+        else
+                p = problem_raise(&about, type, "%s does not reply to %s from %s on %s%s", ip,
+                                  n->ip.family == AF_INET ? "ARP requests" : "neighbor solicitations",
+                                  to->node, n->device,
+                                  n->cut_off ? ", although it replied to another node" : "");
+        if (n->error)
+                problem_set_remedy(
+                        p,
+                        "on that node, check that %s is up and that havend may use packet sockets (CAP_NET_RAW)",
+                        n->device);
+        p->confirmed = n->cut_off || n->misses >= MISSES_TO_CONFIRM;
+        /* Keep groups away from this node only if another node can reach the gateway. If no node reaches it,
+         * moving the groups would not help. */
+        p->disqualifies = n->cut_off && can_disqualify(core, n->groups);
+        if (n->is_essential && n->serves)
+                p->severity = SEVERITY_SERVICE_DOWN;
+}
+
+/* Handles the case that this node has no gateway at all, while another node reports that its gateway is
+ * unreachable. This node must then raise a problem too. The other node would otherwise take this node's
+ * silence as proof that this node can reach that gateway. */
+static void report_lack_of_gateway(const struct core *core, const struct problem_sink *to, uint64_t groups)
+{
+        const struct problem_list *list = core_problems(core);
+
+        for (size_t i = 0; groups && i < list->count; i++) {
+                const struct problem *p = &list->item[i];
+                int group = config_find_group(core->config, p->group);
+                if (strcmp(p->code, gateway_unreachable.code) != 0 ||
+                    !strncmp(p->object, "node ", strlen("node ")) || !strcmp(p->node, to->node) ||
+                    (group >= 0 && !(groups >> group & 1)))
+                        continue;
+                struct problem *own = problem_raise(
+                        to, &gateway_unreachable,
+                        "%s has no default route on the interfaces of its virtual IPs, but %s uses %s",
+                        to->node, p->node, p->object);
+                own->confirmed = p->confirmed;
+                problem_set_remedy(own, "add the default route on that node");
+                return;
+        }
+}
+
+void core_address_problems(struct core *core, const struct problem_sink *to)
+{
+        struct interface_faults faults;
+        bool has_gateway = false;
+        uint64_t groups = 0;
+
+        faults.count = 0;
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                assign_roles(core, g, to->now, &faults);
+                groups |= (uint64_t)(engine_address(core->engine, g, 0) != NULL) << g;
+        }
+        for (size_t i = 0; i < faults.count; i++)
+                raise_interface_fault(core, to, &faults.item[i]);
+        for (struct neighbor *n = survey_collect(core->takeover, to->now); n; n = n->next) {
+                /* Drop the groups that a reload has removed since the neighbors were last probed. */
+                n->groups &= groups;
+                examine_neighbor(core, to, n);
+                has_gateway = true;
+        }
+        if (!has_gateway && faults.count == 0)
+                report_lack_of_gateway(core, to, groups & groups_of(core, core->self));
+        survey_ask(core->takeover, to->now);
+}

@@ -1,0 +1,134 @@
+/* Raises the problems that would keep this node from obtaining the arbiter's vote. The fence arbiter has no
+ * state of its own, so its problems are those of the fence devices. */
+#include "daemon/core/quorum/arbiter_diagnosis.h"
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+
+/* The arbiter counts as responding if its last response is at most this old. If two failure timeouts are
+ * longer, that time is used instead. */
+#define RESPONSE_MAX_AGE span_s(3)
+
+static const struct problem_type arbiter_unreachable = {
+        .code = "arbiter-unreachable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "check the arbiter and the node's connection to it",
+};
+
+static const struct problem_type arbiter_key_mismatch = {
+        .code = "arbiter-key-mismatch",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "use the same cluster key on all nodes and on the arbiter",
+};
+
+static const struct problem_type arbiter_state_invalid = {
+        .code = "arbiter-state-invalid",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "find the other program or cluster that writes to the arbiter's storage, and stop it",
+};
+
+static const struct problem_type arbiter_unwritable = {
+        .code = "arbiter-unwritable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "make the arbiter's storage writable, and free space on it",
+};
+
+/* `delay_s` is long so that a newly installed arbiter is not reported. Such an arbiter has no state either,
+ * until the leader admits it after one failure timeout. */
+static const struct problem_type arbiter_state_lost = {
+        .code = "arbiter-state-lost",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 20,
+        .remedy =
+                "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
+};
+
+static const struct problem_type arbiter_state_outdated = {
+        .code = "arbiter-state-outdated",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 20,
+        .remedy =
+                "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
+};
+
+static void raise_fault(const struct problem_sink *to, const struct arbiter_diagnosis *d)
+{
+        static const struct problem_type *const types[] = {
+                [ARBITER_FAULT_UNREACHABLE] = &arbiter_unreachable,
+                [ARBITER_FAULT_KEY] = &arbiter_key_mismatch,
+                [ARBITER_FAULT_INVALID] = &arbiter_state_invalid,
+                [ARBITER_FAULT_UNWRITABLE] = &arbiter_unwritable,
+        };
+        struct problem *p = problem_raise(to, types[d->fault], "%s", d->cause);
+
+        if (d->remedy)
+                problem_set_remedy(p, "%s", d->remedy);
+}
+
+static void raise_state_lost(const struct problem_sink *to, bool outdated)
+{
+        struct problem_sink about = *to;
+
+        about.node = "";
+        if (outdated)
+                problem_raise(
+                        &about, &arbiter_state_outdated,
+                        "the arbiter (quorum tiebreaker) cannot vote, because its saved state is out of date; it might have been restored from a backup");
+        else
+                problem_raise(
+                        &about, &arbiter_state_lost,
+                        "the arbiter (quorum tiebreaker) cannot vote, because it has no saved state (the record of its earlier votes in leader elections)");
+}
+
+static void examine_strong(struct core *core, const struct problem_sink *to)
+{
+        struct survival s = cluster_survival(core->brain, to->now);
+        span max_age = span_max(RESPONSE_MAX_AGE, span_times(cluster_timing(core->brain).dead, 2));
+        bool responds =
+                s.arbiter_answered.us && !instant_reached(to->now, instant_add(s.arbiter_answered, max_age));
+        struct arbiter_diagnosis d = {0};
+
+        /* A node that cannot write its state file sends no requests to the arbiter, so the missing responses
+         * are not the arbiter's fault. */
+        if (!responds && core->save_error)
+                return;
+        if (core->witness)
+                core_arbiter_witness_diagnose(core, responds, &d);
+        else if (core->etcd)
+                core_arbiter_etcd_diagnose(core, responds, &d);
+        else if (core->disk)
+                core_arbiter_disk_diagnose(core, &d);
+        if (d.fault != ARBITER_FAULT_NONE)
+                raise_fault(to, &d);
+        else if (!responds)
+                problem_raise(to, &arbiter_unreachable,
+                              "%s receives no response from the arbiter within the failure timeout",
+                              to->node);
+        else if (s.arbiter_lost)
+                raise_state_lost(to, s.arbiter_older);
+}
+
+void core_arbiter_problems(struct core *core, const struct problem_sink *to)
+{
+        enum arbiter_kind kind = core->config->arbiter.kind;
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+        struct arbiter_diagnosis d = {0};
+
+        if (kind == ARBITER_NONE || kind == ARBITER_FENCE ||
+            cluster_arbiter(core->brain) == CLUSTER_ARBITER_ABSENT)
+                return;
+        text_format(object, sizeof(object), "arbiter %s", arbiter_kind_name(kind));
+        about.object = object;
+        if (kind != ARBITER_PING) {
+                examine_strong(core, &about);
+                return;
+        }
+        core_arbiter_ping_diagnose(core, &about, &d);
+        if (d.fault != ARBITER_FAULT_NONE)
+                raise_fault(&about, &d);
+}

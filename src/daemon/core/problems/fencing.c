@@ -1,0 +1,166 @@
+/* Raises the problems of the mechanisms that stop a failed node: fence devices, the watchdog and the eBPF
+ * lease filter. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+#include "cluster/arbiter/fence_limit.h"
+#include "daemon/core/quorum/unfence.h"
+#include "quorum/fence/prober.h"
+#include "state/watchdog.h"
+
+#include <errno.h>
+#include <string.h>
+
+static const struct problem_type fence_limit = {
+        .code = "fence-limit-reached",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "find out why the node keeps failing. Automatic fencing resumes ten minutes after the first attempt. If the node fails before then, run 'haven fence NODE' to allow the failover",
+};
+
+static const struct problem_type watchdog_not_armed = {
+        .code = "watchdog-not-armed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy = "check the 'device' and 'timeout' settings of the watchdog section; see the log of havend",
+};
+
+static const struct problem_type watchdog_unreliable = {
+        .code = "watchdog-unreliable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "stop havend, load the watchdog's driver with the option nowayout=1, and start havend",
+};
+
+static const struct problem_type filter_incomplete = {
+        .code = "lease-filter-incomplete",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy =
+                "remove the conflicting qdisc, tc filter or eBPF program, or provide the missing kernel module or capability; then run 'haven restart'. Until then, a hung node might answer on its virtual IPs for up to 2 s after a failover",
+};
+
+static const struct problem_type filter_required = {
+        .code = "lease-filter-required",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .disqualifies = true,
+        .remedy =
+                "fix the reported error and run 'haven restart'. To run virtual IPs without the filter instead, set 'gate = try' in the cluster section; a hung node might then answer on its virtual IPs for up to 2 s after a failover",
+};
+
+static void check_limit(const struct core *core, uint8_t node, struct problem_sink to)
+{
+        const char *self = to.node;
+        char object[PROBLEM_OBJECT_SIZE];
+
+        if (!cluster_fence_limit_reached(core->brain, node, to.now) &&
+            !arbiter_fence_limit_reached(&core->fence_arbiter, to.now))
+                return;
+        to.node = core->config->node[node].name;
+        to.object = object;
+        text_format(object, sizeof(object), "node %s", to.node);
+        problem_raise(
+                &to, &fence_limit,
+                "%s has made three attempts to fence %s within ten minutes, so automatic fencing of that node is suspended",
+                self, to.node);
+}
+
+static void check_devices(struct core *core, const struct problem_sink *to)
+{
+        struct prober_view view = {.config = core->config};
+        char text[NOTE_TEXT];
+
+        /* Do not test the devices until this node's index is final. The test of a poison pill device writes
+         * to the disk slot with that index, which might still belong to another node. */
+        if (!core_numbered(core))
+                return;
+        for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {
+                view.fencing |= cluster_fence(core->brain, i) == FENCE_RUNNING;
+                if (i == core->self ||
+                    cluster_node(core->brain, i, to->now, text, sizeof(text)) == NODE_OFFLINE)
+                        continue;
+                view.targets |= 1ULL << i;
+                check_limit(core, i, *to);
+        }
+        fencer_problems(core->fencer, view, to);
+}
+
+static void check_watchdog(const struct core *core, struct problem_sink to)
+{
+        const struct config_watchdog *w = &core->config->watchdog;
+        struct ledger *l = core->inherited.ledger;
+        int32_t state = atomic_load(&l->watchdog_state);
+        char object[PROBLEM_OBJECT_SIZE];
+
+        if (!w->present || state == LEDGER_WATCHDOG_ARMED)
+                return;
+        text_format(object, sizeof(object), "watchdog %s", w->device);
+        to.object = object;
+        if (state == LEDGER_WATCHDOG_LOOSE) {
+                problem_raise(
+                        &to, &watchdog_unreliable,
+                        "the driver (%s) disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset",
+                        l->watchdog_identity);
+                return;
+        }
+        struct problem *p = problem_raise(
+                &to, &watchdog_not_armed, "cannot arm the watchdog: %s",
+                state < 0 ? strerror(-state)
+                          : "resources that were already running when havend started have not stopped yet");
+        if (state == -EBUSY)
+                problem_set_remedy(
+                        p,
+                        "stop the other program that uses the device; for systemd, set RuntimeWatchdogSec=0");
+        else if (state == -ENOENT)
+                problem_set_remedy(
+                        p, "load the kernel module of the hardware watchdog, or run 'modprobe softdog'");
+        else if (state >= 0)
+                problem_set_remedy(
+                        p,
+                        "run 'haven status' to find the group that is still stopping or is blocked, then wait until it has stopped, or stop its resources manually");
+}
+
+static bool needs_filter(const struct config_group *g, int node)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_ADDRESS)
+                        return memchr(g->node, node, g->node_count) != NULL;
+        return false;
+}
+
+/* Raises a problem if the eBPF lease filter is not fully in effect although this node has groups with virtual
+ * IPs. With `gate = try`, a filter that the system does not permit at all is not a problem. */
+static void check_lease_filter(const struct core *core, const struct problem_sink *to)
+{
+        const struct config *c = core->config;
+        char text[TAKEOVER_REASON] = "", object[PROBLEM_OBJECT_SIZE];
+
+        if (c->gate == GATE_WISH_OFF || takeover_gate_text(core->takeover, text))
+                return;
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
+                struct problem_sink about = *to;
+                if (!needs_filter(g, core->self))
+                        continue;
+                text_format(object, sizeof(object), "group %s", g->name);
+                about.group = g->name;
+                about.object = object;
+                if (c->gate == GATE_WISH_REQUIRE)
+                        problem_raise(
+                                &about, &filter_required,
+                                "the mandatory packet filter for virtual IPs ('gate = require') is not active: %s",
+                                core->gate_text[0] ? core->gate_text : text);
+                else if (text[0])
+                        problem_raise(
+                                to, &filter_incomplete,
+                                "the packet filter that blocks virtual IPs if haven hangs is not fully effective: %s",
+                                text);
+        }
+}
+
+void core_fencing_problems(struct core *core, const struct problem_sink *to)
+{
+        check_devices(core, to);
+        core_unfence_problems(core, to);
+        check_watchdog(core, *to);
+        check_lease_filter(core, to);
+}

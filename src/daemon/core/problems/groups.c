@@ -1,0 +1,392 @@
+/* Raises the problems of groups, based on their state in the cluster and on their resources and health checks
+ * on this node. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+#include "cluster/placement/placement.h"
+#include "config/resource/replicas.h"
+#include "resource/types/database/database.h"
+
+#include <string.h>
+
+/* Lag that an asynchronous replica may have, in addition to its configured delay, before it is reported. */
+#define ASYNCHRONOUS_LAG span_s(300)
+
+static const struct problem_type group_failed = {
+        .code = "group-failed",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy = "fix the cause, then run 'haven clear GROUP'",
+};
+
+static const struct problem_type group_blocked = {
+        .code = "group-blocked",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 15,
+        .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
+};
+
+static const struct problem_type group_not_running = {
+        .code = "group-not-running",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 15,
+        .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
+};
+
+static const struct problem_type failure_recorded = {
+        .code = "failure-recorded",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "fix the cause, then run 'haven clear GROUP'",
+};
+
+static const struct problem_type group_check_down = {
+        .code = "group-check-down",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 3,
+        .remedy =
+                "repair the service that the check tests, or correct the check's settings if the service works; 'haven events' shows what haven has tried",
+};
+
+static const struct problem_type resource_failed = {
+        .code = "resource-failed",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 10,
+        .remedy = "repair the resource on that node; 'haven events' shows what haven has tried",
+};
+
+static const struct problem_type resource_outside_haven = {
+        .code = "resource-outside-haven",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy = "stop the resource on that node, and disable whatever starts it outside haven",
+};
+
+static const struct problem_type replica_not_synchronous = {
+        .code = "replica-not-synchronous",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 30,
+        .remedy =
+                "if the replica is copying data or catching up, wait until it has finished; otherwise run 'haven status' on the replica's node and fix the error that it reports",
+};
+
+static const struct problem_type replica_outdated = {
+        .code = "replica-outdated",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .remedy =
+                "run 'haven status' on the replica's node, and check the network between that node and the primary",
+};
+
+static const struct problem_type writes_suspended = {
+        .code = "writes-suspended",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 10,
+        .remedy =
+                "bring a replica back; to allow commits without one, set 'synchronous-strict = no' and reload, but those commits then exist only on the primary",
+};
+
+static enum node_state node_state(const struct core *core, uint8_t node, instant now)
+{
+        struct state_reason reason;
+
+        return cluster_node_status(core->brain, node, now, &reason);
+}
+
+/* Returns the time that the configuration allows for stopping and starting the group and the groups that it
+ * depends on. */
+static span transition_limit(const struct core *core, int group)
+{
+        uint64_t groups = core->settings->group[group].after | 1ULL << group;
+        int64_t us = 0;
+
+        for (; groups; groups &= groups - 1) {
+                const struct config_group *g = &core->config->group[__builtin_ctzll(groups)];
+                for (size_t i = 0; i < g->resource_count; i++)
+                        us += g->resource[i].start_timeout.us + g->resource[i].stop_timeout.us;
+        }
+        return span_us(us);
+}
+
+/* Returns whether the state is temporary and normally ends without an operator's action. */
+static bool is_transition(enum group_state state, enum code code)
+{
+        switch (code) {
+        case CODE_NONE: return state != GROUP_BLOCKED;
+        case CODE_OWNER_UNREACHABLE:
+        case CODE_WAITING_FOR_CAPACITY:
+        case CODE_WAITING_FOR_DEPENDENCY:
+        case CODE_WAITING_FOR_DATA_REPORT:
+        case CODE_ENTERING_EVERYWHERE: return true;
+        default: return false;
+        }
+}
+
+static struct problem *raise_state(const struct core *core, int group, enum group_state state,
+                                   const struct state_reason *reason, const struct problem_sink *to)
+{
+        bool failed = state == GROUP_FAILED && reason->code == CODE_MARKED_FAILED;
+        bool transition = is_transition(state, reason->code);
+        const struct problem_type *type = failed                                  ? &group_failed
+                                          : state == GROUP_BLOCKED && !transition ? &group_blocked
+                                                                                  : &group_not_running;
+        struct problem *p;
+
+        /* A reason that begins with "failed on" already names the state, so the state is not repeated. Its
+         * text after the semicolon is advice, and is left out because the problem has its own remedy. */
+        if (failed && strncmp(reason->text, "failed on ", strlen("failed on ")) == 0)
+                p = problem_raise(to, type, "%s has %.*s", to->group, (int)strcspn(reason->text, ";"),
+                                  reason->text);
+        else
+                p = problem_raise(to, type, "%s %s %s%s%s%s%s", to->group,
+                                  state == GROUP_FAILED ? "has" : "is", group_state_name(state),
+                                  to->node[0] ? " on " : "", to->node, reason->text[0] ? ": " : "",
+                                  reason->text);
+        if (failed)
+                problem_set_remedy(
+                        p, "fix the cause ('haven events --all %s' shows it), then run 'haven clear %s'",
+                        to->group, to->group);
+        else
+                problem_set_remedy(
+                        p,
+                        "'haven explain %s' shows what prevents the group from running, and 'haven events --all %s' shows what happened",
+                        to->group, to->group);
+        if (transition && to->wall_us - p->since_us < transition_limit(core, group).us)
+                p->confirmed = false;
+        return p;
+}
+
+/* Raises a problem for each node that should run the `everywhere` group but does not. Nodes on which the
+ * group has failed are left to examine_failure_records(). */
+static void examine_everywhere(const struct core *core, int group, const struct state_reason *overall,
+                               const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct problem_sink about = *to;
+        bool runs = false, expected = false, failed = false;
+
+        for (size_t i = 0; i < g->node_count; i++)
+                runs |= cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now) == GROUP_STARTED;
+        for (size_t i = 0; i < g->node_count; i++) {
+                enum group_state state = cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now);
+                struct state_reason reason = {0};
+                if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE ||
+                    cluster_is_spare(core->brain, (uint8_t)group, g->node[i]))
+                        continue;
+                failed |= state == GROUP_FAILED;
+                if (state == GROUP_FAILED)
+                        continue;
+                expected = true;
+                if (overall->code != CODE_NONE && overall->code != CODE_MARKED_FAILED)
+                        reason = *overall;
+                about.node = core->config->node[g->node[i]].name;
+                raise_state(core, group, state, &reason, &about)->severity =
+                        runs ? SEVERITY_REDUNDANCY_LOST : SEVERITY_SERVICE_DOWN;
+        }
+        if (runs || expected)
+                return;
+        if (failed)
+                raise_state(core, group, GROUP_FAILED,
+                            &(struct state_reason){CODE_MARKED_FAILED, "it runs on no node"}, to);
+        else
+                raise_state(core, group, GROUP_STOPPED,
+                            &(struct state_reason){CODE_NO_ELIGIBLE_NODE, "none of its nodes can run it"},
+                            to);
+}
+
+static void examine_failure_records(const struct core *core, int group, uint64_t failed,
+                                    const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct problem_sink about = *to;
+
+        for (size_t i = 0; i < g->node_count; i++) {
+                if (!(failed & 1ULL << g->node[i]))
+                        continue;
+                const char *why =
+                        g->node[i] == core->self ? cluster_failure(core->brain, (uint8_t)group) : "";
+                about.node = core->config->node[g->node[i]].name;
+                struct problem *p = problem_raise(&about, &failure_recorded, "%s has failed on %s%s%s",
+                                                  g->name, about.node, why[0] ? ": " : "", why);
+                problem_set_remedy(
+                        p, "fix the cause ('haven events --all %s' shows it), then run 'haven clear %s'",
+                        g->name, g->name);
+        }
+}
+
+/* Raises a problem if this node's asynchronous replica is outdated. Only the replica's own node knows its
+ * lag. */
+static void examine_asynchronous(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct copy_view *own = engine_copy(core->engine, group);
+        struct problem_sink about = *to;
+
+        about.node = core->config->node[core->self].name;
+        span delay = config_replica_on(config_copy(&core->config->group[group]), about.node).delay;
+        /* Without a report from the database, the lag is unknown. That is listed elsewhere as the problem
+         * data-state-unknown. */
+        if (!own || !own->heard)
+                return;
+        if (own->is.lag == DATA_LAG_UNKNOWN)
+                problem_raise(&about, &replica_outdated,
+                              "the asynchronous replica on %s is not replicating; its status is \"%s\"",
+                              about.node, own->is.text);
+        else if (span_ms(own->is.lag).us > span_add(delay, ASYNCHRONOUS_LAG).us)
+                problem_raise(
+                        &about, &replica_outdated,
+                        "the asynchronous replica on %s lags by more than 5 minutes%s; its status is \"%s\"",
+                        about.node, delay.us ? " in addition to its configured delay" : "", own->is.text);
+}
+
+static void examine_replicas(const struct core *core, int group, uint8_t primary,
+                             const struct problem_sink *to)
+{
+        const struct cluster_group *g = &core->settings->group[group];
+        const struct copy_view *own = engine_copy(core->engine, group);
+        uint64_t current = cluster_copies(core->brain, (uint8_t)group).current;
+        /* Some database servers support at most `copies_max` synchronous replicas. Once that many exist, it
+         * is no problem that the remaining replicas are not synchronous. `current` also includes the
+         * primary. */
+        bool complete = g->copies_max > 0 && __builtin_popcountll(current) > g->copies_max;
+        struct problem_sink about = *to;
+
+        if (g->strict && !(current & ~(1ULL << primary)))
+                problem_raise(
+                        to, &writes_suspended,
+                        "commits on %s are waiting, because there is no synchronous replica and the setting 'synchronous-strict' requires one",
+                        core->config->node[primary].name);
+        if (primary != core->self && g->asynchronous & 1ULL << core->self)
+                examine_asynchronous(core, group, to);
+        for (size_t i = 0; i < g->node_count; i++) {
+                uint8_t node = g->node[i];
+                bool known = node == core->self && own && own->heard;
+                if (node == primary || (current | g->asynchronous) & 1ULL << node ||
+                    node_state(core, node, to->now) == NODE_OFFLINE)
+                        continue;
+                if (complete && (!known || own->is.role == DATA_ROLE_FOLLOWER))
+                        continue;
+                const char *why = known ? own->is.text : "";
+                about.node = core->config->node[node].name;
+                problem_raise(&about, &replica_not_synchronous,
+                              "the replica on %s is not synchronous and cannot take over%s%s%s", about.node,
+                              why[0] ? "; its status is \"" : "", why, why[0] ? "\"" : "");
+        }
+}
+
+/* Raises the problems that follow from the group's state in the cluster. `to` names the group and no node. */
+static void examine_state(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct cluster_group *g = &core->settings->group[group];
+        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        struct state_reason reason;
+        enum group_state state = cluster_group_status(core->brain, (uint8_t)group, to->now, &reason);
+
+        if (a)
+                examine_failure_records(core, group, a->failed, to);
+        if (reason.code == CODE_IN_MAINTENANCE)
+                return; /* The group is not expected to run, and its maintenance is listed separately. */
+        if (state == GROUP_UNKNOWN)
+                return; /* The problem node-detached covers the group. */
+        if (g->everywhere)
+                examine_everywhere(core, group, &reason, to);
+        else if (!cluster_has_lease(core->brain, to->now))
+                /* Without a lease, this node's view of the group may be outdated. The cause is already listed
+                 * as the problem no-quorum. */
+                return;
+        else if (state != GROUP_STARTED)
+                raise_state(core, group, state, &reason, to);
+        else if (g->copies && a)
+                examine_replicas(core, group, a->owner, to);
+}
+
+/* Examines a group that an operator has stopped. Such a group has a problem only if this node cannot stop
+ * it. */
+static void examine_stopped(const struct core *core, int group, const struct problem_sink *to)
+{
+        static const struct state_reason reason = {
+                CODE_STOP_FAILED, "the group could not be stopped; stop its resources manually on that node"};
+
+        if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)core->self, to->now) == GROUP_BLOCKED)
+                raise_state(core, group, GROUP_BLOCKED, &reason, to)->severity = SEVERITY_REDUNDANCY_LOST;
+}
+
+static void examine_resources(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        bool here = cluster_holds(core->brain, g->id);
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
+                struct engine_resource_view r = engine_resource(core->engine, group, i);
+                bool expected = here || config_as_ocf(&g->resource[i])->promotable ||
+                                g->resource[i].kind == RESOURCE_MIRROR;
+                bool stray = !here && r.stray;
+                const char *text = r.text ? r.text : "";
+                if (!stray && !(expected && strcmp(r.state, "failed") == 0))
+                        continue;
+                text_format(object, sizeof(object), "%s %s", r.kind, r.name);
+                struct problem *p = problem_raise(
+                        &about, stray ? &resource_outside_haven : &resource_failed, "%s %s on %s%s%s%s",
+                        object, stray ? "is running" : "has failed", to->node,
+                        stray ? ", although its group is not active there" : "", text[0] ? ": " : "", text);
+                if (stray ? g->exclusive == EXCLUSIVE_DATA : !here)
+                        p->severity = SEVERITY_REDUNDANCY_LOST;
+        }
+}
+
+/* Returns a specific remedy for the reason of a failed check, or NULL if the general remedy applies. */
+static const char *check_remedy(enum reason reason)
+{
+        if (reason == REASON_BAD_STATUS || reason == REASON_MISMATCH || reason == REASON_BAD_ANSWER)
+                return "the service responds, but not as the check expects: repair the service, or adapt the check in haven.conf and run 'haven reload'";
+        if (reason == REASON_DENIED)
+                return "correct the check's account on the server, or the check's login settings in haven.conf; after a change to the file, run 'haven reload'";
+        if (reason == REASON_CERTIFICATE || reason == REASON_TLS)
+                return "renew or correct the server's certificate and TLS configuration, or correct the check's TLS settings in haven.conf and run 'haven reload'";
+        if (reason == REASON_NAME_NOT_FOUND || reason == REASON_NO_LOOKUP)
+                return "repair the name servers or the DNS record, or correct the name in the check's settings and run 'haven reload'";
+        return NULL;
+}
+
+static void examine_checks(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT];
+        struct problem_sink about = *to;
+        struct check_result result;
+
+        about.object = object;
+        for (size_t i = 0; core->checker && i < g->check_count; i++) {
+                if (!checker_result(core->checker, g->check[i].id, &result, text) ||
+                    result.state != VERDICT_DOWN)
+                        continue;
+                text_format(object, sizeof(object), "check %s", g->check[i].name);
+                struct problem *p = problem_raise(&about, &group_check_down, "check %s of %s is down: %s",
+                                                  g->check[i].name, g->name, text);
+                const char *remedy = check_remedy(result.reason);
+                if (remedy)
+                        problem_set_remedy(p, "%s", remedy);
+        }
+}
+
+void core_group_problems(const struct core *core, const struct problem_sink *to)
+{
+        uint64_t stopped = placement_stopped(core->settings, cluster_document(core->brain));
+        char object[PROBLEM_OBJECT_SIZE];
+
+        for (int i = 0; i < (int)core->config->group_count; i++) {
+                struct problem_sink here = *to;
+                here.group = core->config->group[i].name;
+                here.object = object;
+                text_format(object, sizeof(object), "group %s", here.group);
+                struct problem_sink cluster = here;
+                cluster.node = "";
+                if (stopped & 1ULL << i)
+                        examine_stopped(core, i, &here);
+                else
+                        examine_state(core, i, &cluster);
+                examine_resources(core, i, &here);
+                if (cluster_holds(core->brain, core->config->group[i].id))
+                        examine_checks(core, i, &here);
+        }
+}

@@ -1,0 +1,248 @@
+/* Raises the problems of the heartbeat links. Each link has at most one problem for each code, regardless of
+ * which nodes observe it. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+#include "config/node_overrides.h"
+#include "net/heartbeat/size_test.h"
+
+#include <string.h>
+
+/* Estimate of how many bytes a failover can add to the encoded replicated state, for each group and for each
+ * node. The links are tested with packets that have room for this growth. A group's entry can gain a former
+ * owner that might still run it, the source node of a move, a failure record and a sealed (ended) epoch. A
+ * node's entry can gain its fencing state. */
+#define GROWTH_PER_GROUP 51
+#define GROWTH_PER_NODE  14
+
+#define SAMPLE_EVERY   span_ms(900)
+#define RECENT_SAMPLES ((1ULL << 40) - 1)
+/* A link is reported as unstable if it was interrupted this often in the last 40 samples (RECENT_SAMPLES). */
+#define INTERRUPTIONS_LIMIT 5
+
+static const struct problem_type link_down = {
+        .code = "link-down",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy =
+                "check the cables, switches, interfaces and firewalls of this link; 'haven status --links' shows its state",
+};
+
+static const struct problem_type link_one_way = {
+        .code = "link-one-way",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy =
+                "check the receiver's firewall and reverse path filter, and the sender's route; 'haven firewall' prints suitable rules",
+};
+
+static const struct problem_type link_late = {
+        .code = "link-late",
+        .severity = SEVERITY_WARNING,
+        .remedy = "look for packet loss or congestion on this link, and for overloaded nodes",
+};
+
+static const struct problem_type link_drops_large_packets = {
+        .code = "link-drops-large-packets",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 3,
+        .remedy =
+                "set the MTU of the nodes' interfaces to that of the path, and let IP fragments pass all firewalls",
+};
+
+static const struct problem_type link_address_missing = {
+        .code = "link-address-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "assign the address to an interface, or correct 'address' in the node's section",
+};
+
+static const struct problem_type link_key_mismatch = {
+        .code = "link-key-mismatch",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "copy the same key file to all nodes, and run 'haven reload' on each node where the file changed",
+};
+
+static const struct problem_type link_cluster_mismatch = {
+        .code = "link-cluster-mismatch",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "use the same cluster name on all nodes, and restart havend on each node where the name changed",
+};
+
+/* For each other node and each link, the recent samples of the link's state, one per bit, with the newest in
+ * bit 0. A bit is set if the link was not up. */
+static uint64_t history[NODES_MAX][LINKS_MAX];
+static instant next_sample;
+
+/* Returns how many bytes a link must be able to carry in addition to an ordinary heartbeat. A heartbeat can
+ * also contain the replicated state and one extra message (a post). The result is the larger of the two sizes
+ * and not their sum, because each is sent again if it is lost, and can then arrive without the other. */
+static size_t largest_addition(const struct core *core)
+{
+        /* Static because it is large; only the event loop uses it. */
+        static uint8_t bytes[DOCUMENT_BYTES_MAX];
+        const struct document *d = cluster_document(core->brain);
+        int n = document_encode(d, bytes, sizeof(bytes));
+        size_t state = (n > 0 ? (size_t)n : sizeof(bytes)) + GROWTH_PER_GROUP * (size_t)d->group_count +
+                       GROWTH_PER_NODE * (size_t)d->member_count;
+
+        return state > POST_MAX ? state : POST_MAX;
+}
+
+/* Returns whether the link's failure is the consequence of a problem that is already listed. */
+static bool is_explained(const struct core *core, int node, int link, const char *object)
+{
+        const struct problem_list *list = core_problems(core);
+
+        for (size_t i = 0; i < list->count; i++) {
+                const struct problem *p = &list->item[i];
+                if (core->config->link[link].kind == LINK_DISK && strcmp(p->object, "arbiter disk") == 0)
+                        return true;
+                if (strcmp(p->code, link_address_missing.code) == 0 && strcmp(p->object, object) == 0 &&
+                    strcmp(p->node, core->config->node[node].name) == 0)
+                        return true;
+        }
+        return false;
+}
+
+static int interruptions(uint64_t samples)
+{
+        return __builtin_popcountll(samples & ~(samples >> 1) & RECENT_SAMPLES);
+}
+
+/* Describes the node's end of the link to `other`, for example "alpha (10.0.0.1)". Returns `text`. */
+static const char *end_name(const struct config *c, int link, int node, int other,
+                            char text[static PROBLEM_OBJECT_SIZE])
+{
+        char name[LINK_NAME];
+
+        if (config_link_ip(c, link, node))
+                config_link_name(c, link, other, node, name);
+        else
+                config_link_name(c, link, node, other, name);
+        text_format(text, PROBLEM_OBJECT_SIZE, "%s (%s)", c->node[node].name, name);
+        return text;
+}
+
+static void examine_link(const struct core *core, int node, int link, enum link_state state,
+                         const struct problem_sink *to)
+{
+        size_t dropped = transport_dropped_size(core->transport, node, link);
+        /* Only a network link can be reported as unstable. Serial lines and disks are inherently slow, so
+         * their heartbeats are often late. */
+        bool unstable = config_link_ip(core->config, link, node) &&
+                        interruptions(history[node][link]) >= INTERRUPTIONS_LIMIT;
+        char here[PROBLEM_OBJECT_SIZE], there[PROBLEM_OBJECT_SIZE];
+
+        if ((state == LINK_UP && !dropped && !unstable) || is_explained(core, node, link, to->object))
+                return;
+        end_name(core->config, link, core->self, node, here);
+        end_name(core->config, link, node, core->self, there);
+        if (state == LINK_DOWN)
+                problem_raise(to, &link_down, "no heartbeats pass between %s and %s", here, there);
+        else if (state == LINK_ONE_WAY_IN || state == LINK_ONE_WAY_OUT)
+                problem_raise(
+                        to, &link_one_way, "heartbeats from %s do not reach %s; the other direction works",
+                        state == LINK_ONE_WAY_IN ? here : there, state == LINK_ONE_WAY_IN ? there : here);
+        else if (dropped)
+                problem_raise(
+                        to, &link_drops_large_packets,
+                        "small packets from %s reach %s, but large ones do not; this cluster needs UDP datagrams of up to %zu bytes",
+                        there, here, (dropped + 99) / 100 * 100);
+        if (unstable && !dropped)
+                problem_raise(to, &link_late, "heartbeats between %s and %s are repeatedly delayed or lost",
+                              here, there);
+}
+
+/* Raises a problem, and returns false, if no interface of this node has the address that the link is
+ * configured with. Returns true if the address exists or the link needs none. */
+static bool examine_own_address(const struct core *core, int link, const struct problem_sink *to)
+{
+        const struct ip *own = config_link_local_ip(core->config, link, core->self);
+        char device[TAKEOVER_NAME], address[IP_TEXT];
+        bool carrier;
+
+        /* A loopback address always counts as present. The whole loopback network is local, although its
+         * addresses are not assigned individually. */
+        if (!own || ip_is_loopback(own) || takeover_interface_of(core->takeover, own, device, &carrier))
+                return true;
+        problem_raise(to, &link_address_missing, "no interface of %s has its heartbeat address %s", to->node,
+                      ip_format(own, address));
+        return false;
+}
+
+static void examine_rejections(const struct core *core, int node, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+        struct state_reason reason = {0};
+
+        about.node = core->config->node[node].name;
+        about.object = object;
+        text_format(object, sizeof(object), "node %s", about.node);
+        core_mismatch_explain(core, node, to->now, &reason);
+        if (reason.code == CODE_KEY_MISMATCH)
+                problem_raise(&about, &link_key_mismatch,
+                              "%s rejects the heartbeats of %s, which uses a different cluster key", to->node,
+                              about.node);
+        else if (reason.code == CODE_CLUSTER_MISMATCH)
+                problem_raise(&about, &link_cluster_mismatch,
+                              "%s rejects the heartbeats of %s, which uses a different cluster name",
+                              to->node, about.node);
+}
+
+/* Returns a bit mask of the other nodes that are online; the caller examines only the links to those. For
+ * each offline node, raises a problem if its heartbeats arrive but are rejected. */
+static uint32_t examine_nodes(const struct core *core, const struct problem_sink *to)
+{
+        uint32_t online = 0;
+
+        for (int node = 0; node < (int)core->config->node_count; node++) {
+                struct state_reason reason;
+                if (node == core->self || !core->config->node[node].name[0])
+                        continue;
+                if (cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) != NODE_OFFLINE) {
+                        online |= 1U << node;
+                        continue;
+                }
+                memset(history[node], 0, sizeof(history[node]));
+                examine_rejections(core, node, to);
+        }
+        return online;
+}
+
+void core_link_problems(struct core *core, const struct problem_sink *to)
+{
+        uint32_t online = examine_nodes(core, to);
+        bool sample = instant_reached(to->now, next_sample);
+
+        if (sample) {
+                next_sample = instant_add(to->now, SAMPLE_EVERY);
+                transport_set_test_padding(core->transport, largest_addition(core));
+        }
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                char object[PROBLEM_OBJECT_SIZE];
+                struct problem_sink about = *to;
+
+                text_format(object, sizeof(object), "link %d", link + 1);
+                about.object = object;
+                if (!examine_own_address(core, link, &about))
+                        continue;
+                about.node = "";
+                for (int node = 0; node < (int)core->config->node_count; node++) {
+                        span silent;
+                        if (!(online & 1U << node) ||
+                            !config_link_shared(core->config, link, core->self, node))
+                                continue;
+                        enum link_state state =
+                                cluster_link(core->brain, (uint8_t)node, (uint8_t)link, to->now, &silent);
+                        if (sample)
+                                history[node][link] = history[node][link] << 1 | (state != LINK_UP);
+                        examine_link(core, node, link, state, &about);
+                }
+        }
+}

@@ -1,0 +1,100 @@
+/* Raises the problems of watched services and of alert delivery. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+#include "daemon/core/monitoring/watch.h"
+
+static const struct problem_type watch_down = {
+        .code = "watch-down",
+        .severity = SEVERITY_WARNING,
+        .remedy = "repair the service, or acknowledge the failure with 'haven ack'",
+};
+
+static const struct problem_type watch_unknown = {
+        .code = "watch-unknown",
+        .severity = SEVERITY_WARNING,
+        .remedy = "repair the check, or acknowledge the failure with 'haven ack'",
+};
+
+/* Summarizes the hosts on which one watched service is failing: their number, and the one that has been
+ * failing longest. */
+struct failures {
+        const struct watched *oldest;
+        int count;
+};
+
+/* Returns whether the failure must be left out of the list of problems. That is the case if an operator has
+ * acknowledged, silenced or disabled it, or if it results from a failed dependency. */
+static bool is_suppressed(const struct watching *w, const struct watched *t, instant now)
+{
+        return t->blocked || watches_marked(w->watches, t, MARK_ACKNOWLEDGED, now) ||
+               watches_marked(w->watches, t, MARK_SILENCED, now) ||
+               watches_marked(w->watches, t, MARK_DISABLED, now);
+}
+
+static void raise_failures(const struct watching *w, const struct failures *f, const struct problem_sink *to)
+{
+        const struct watched *t = f->oldest;
+        const struct config_watch *c = &w->core->config->watch[t->watch];
+        bool down = t->state == WATCHED_DOWN;
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.node = "";
+        about.object = object;
+        text_format(object, sizeof(object), "watch %s:%s", c->name, c->service[t->service].name);
+        struct problem *p = problem_raise(
+                &about, down ? &watch_down : &watch_unknown, "%s on %d of %zu hosts; %s: %s",
+                down ? "down" : "cannot be checked", f->count, c->host_count, c->host[t->host], t->text);
+        if (t->since_wall_us > 0)
+                p->since_us = t->since_wall_us;
+        problem_set_remedy(p, "repair the %s, or acknowledge the failure with 'haven ack %s:%s'",
+                           down ? "service" : "check", c->name, c->service[t->service].name);
+}
+
+/* Raises one problem for each watched service that is in `state` on at least one host. Watches that run on
+ * another node are skipped, because only that node has current results. The loop relies on the hosts of a
+ * service being adjacent in the list. */
+static void raise_watches(const struct watching *w, enum watched_state state, const struct problem_sink *to)
+{
+        struct failures f = {0};
+
+        for (size_t i = 0; i < watches_count(w->watches); i++) {
+                const struct watched *t = watches_get(w->watches, i);
+
+                if (t->state != state || !watches_runs(w->watches, t->watch) || is_suppressed(w, t, to->now))
+                        continue;
+                if (f.oldest && (f.oldest->watch != t->watch || f.oldest->service != t->service)) {
+                        raise_failures(w, &f, to);
+                        f = (struct failures){0};
+                }
+                if (!f.oldest || instant_before(t->since, f.oldest->since))
+                        f.oldest = t;
+                f.count++;
+        }
+        if (f.oldest)
+                raise_failures(w, &f, to);
+}
+
+static void on_alert_recovered(void *user, const char *alert)
+{
+        struct watching *w = user;
+
+        desk_retry(w->desk, alert);
+}
+
+void core_monitoring_problems(struct core *core, const struct problem_sink *to)
+{
+        struct watching *w = core->watching;
+        char program[PATH_SIZE];
+
+        if (!w || !w->desk)
+                return;
+        raise_watches(w, WATCHED_DOWN, to);
+        raise_watches(w, WATCHED_BLIND, to);
+        desk_problems(w->desk, to);
+        if (!w->probes && core->config->alert_count > 0 && path_program("haven-alert", program) == 0)
+                w->probes = alert_probes_new(core->loop, program, on_alert_recovered, w);
+        if (w->probes)
+                alert_probes_problems(w->probes, core->config, to);
+}

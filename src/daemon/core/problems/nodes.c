@@ -1,0 +1,269 @@
+/* Raises the problems of the nodes and of the quorum, based on the state of the cluster state machine. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/text.h"
+#include "daemon/core/group/maintenance.h"
+
+#include <string.h>
+
+static const struct problem_type node_offline = {
+        .code = "node-offline",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy = "check the node's power and network, and start havend there",
+};
+
+static const struct problem_type node_detached = {
+        .code = "node-detached",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "start havend on that node; if the node has failed, power it off and run 'haven confirm-off NODE'",
+};
+
+static const struct problem_type node_cannot_vote = {
+        .code = "node-cannot-vote",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy =
+                "use the same configuration on all nodes and run 'haven reload'; 'haven events' shows the node's history",
+};
+
+static const struct problem_type state_unwritable = {
+        .code = "state-unwritable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 3,
+        .remedy =
+                "on that node, fix the reported disk error, so that the state directory is writable again; havend keeps retrying",
+};
+
+static const struct problem_type node_check_down = {
+        .code = "node-check-down",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "fix the fault that the health check has detected on that node",
+};
+
+static const struct problem_type config_differs = {
+        .code = "config-differs",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .unknown = true,
+        .remedy =
+                "use the same file on all nodes, then run 'haven reload' on each node where the file changed",
+};
+
+static const struct problem_type no_quorum = {
+        .code = "no-quorum",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 5,
+        .remedy = "start havend on the offline nodes, or repair the network or the arbiter",
+};
+
+static const struct problem_type quorum_at_risk = {
+        .code = "quorum-at-risk",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy =
+                "bring the missing node or arbiter back online before you stop another node, or the cluster loses its quorum",
+};
+
+static void raise_offline(const struct core *core, int node, struct state_reason *reason,
+                          const struct problem_sink *to)
+{
+        core_mismatch_explain(core, node, to->now, reason);
+        const char *advice = strstr(reason->text, "; ");
+        /* These reasons end with advice of their own, which replaces the general remedy. */
+        if (advice && (reason->code == CODE_KEY_MISMATCH || reason->code == CODE_CLUSTER_MISMATCH ||
+                       reason->code == CODE_NODE_ONE_WAY)) {
+                struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
+                                                  (int)(advice - reason->text), reason->text);
+                problem_set_remedy(p, "%s", advice + strlen("; "));
+                return;
+        }
+        /* For an unreachable node, use a fixed text. The reason's own text contains a duration, so the
+         * problem would change, and be sent to the other nodes again, every second. */
+        const char *cause =
+                reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text;
+        struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
+                                          (int)strcspn(cause, ";"), cause);
+        if (reason->code == CODE_NODE_LEFT)
+                problem_set_remedy(p, "start havend on %s", to->node);
+        else if (reason->code == CODE_FENCE_STARTED)
+                problem_set_remedy(
+                        p,
+                        "wait until fencing has finished; then find out why %s failed, and bring it back online",
+                        to->node);
+        else if (reason->code == CODE_NODE_OFF)
+                problem_set_remedy(
+                        p,
+                        "find out why %s failed; after the repair, make sure that it is powered on and that havend is running there",
+                        to->node);
+        else if (reason->code == CODE_FENCE_FAILED)
+                problem_set_remedy(
+                        p,
+                        "repair the fence device ('haven events' shows why fencing failed), or power %s off yourself and then run 'haven confirm-off %s'",
+                        to->node, to->node);
+}
+
+static void raise_detached(bool online, const struct problem_sink *to)
+{
+        struct problem *p = problem_raise(
+                to, &node_detached,
+                online ? "%s is still detached although havend is running there: its groups are not recovered and do not fail over"
+                       : "%s is detached: the state of its groups is unknown, and they are not monitored and do not fail over",
+                to->node);
+
+        if (online)
+                problem_set_remedy(
+                        p,
+                        "restore the quorum, and the connection between %s and the cluster leader; use the same configuration file on all nodes",
+                        to->node);
+        else
+                problem_set_remedy(
+                        p,
+                        "start havend on %s; if that node has failed, run 'haven fence %s', or power it off and run 'haven confirm-off %s'",
+                        to->node, to->node, to->node);
+}
+
+/* Raises the problem that an online node has no vote. The reason's text is cut at the semicolon, because the
+ * rest is advice and the problem has its own remedy. */
+static void raise_cannot_vote(const struct state_reason *reason, const struct problem_sink *to)
+{
+        struct problem *p = problem_raise(to, &node_cannot_vote, "%s: %.*s", to->node,
+                                          (int)strcspn(reason->text, ";"), reason->text);
+
+        if (reason->code == CODE_STATE_INVALID)
+                problem_set_remedy(
+                        p,
+                        "in an existing cluster, bring any offline nodes back, so that haven can repair the node's state file. In a new cluster, run 'haven init' and restart havend");
+        else if (reason->code == CODE_VOTER_REMOVED)
+                problem_set_remedy(
+                        p,
+                        "stop havend on %s, or add that node to the configuration of all nodes and run 'haven reload'",
+                        to->node);
+        else if (reason->code == CODE_VOTE_PENDING)
+                problem_set_remedy(
+                        p,
+                        "add %s to the configuration of every voting node, and run 'haven reload' on each of them",
+                        to->node);
+}
+
+/* Replaces the remedy of a quorum problem if a vote is missing because some node cannot write its state file.
+ * That node is online, so the default advice to start offline nodes would be misleading. */
+static void set_quorum_remedy(struct problem *p, const struct survival *s)
+{
+        if (s->forgetful)
+                problem_set_remedy(
+                        p,
+                        "make the state directory of %s writable again, and bring any offline node or arbiter back online",
+                        s->forgetful);
+}
+
+/* Raises the node's problems, and returns whether the node is online. */
+static bool examine_node(const struct core *core, int node, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+        struct state_reason reason;
+
+        about.node = core->config->node[node].name;
+        about.object = object;
+        text_format(object, sizeof(object), "node %s", about.node);
+        bool online = cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) != NODE_OFFLINE;
+        if (cluster_document(core->brain)->member[node].detached)
+                raise_detached(online, &about);
+        if (!online) {
+                if (reason.code != CODE_NODE_DETACHED)
+                        raise_offline(core, node, &reason, &about);
+                return false;
+        }
+        if (reason.code == CODE_STATE_UNWRITABLE)
+                problem_raise(&about, &state_unwritable, "%s %s", about.node, reason.text);
+        if (reason.code == CODE_STATE_INVALID || reason.code == CODE_MEMBERS_DIFFER ||
+            reason.code == CODE_VOTER_REMOVED || reason.code == CODE_VOTE_PENDING)
+                raise_cannot_vote(&reason, &about);
+        return true;
+}
+
+static void examine_own_checks(const struct core *core, const struct problem_sink *to)
+{
+        const struct config_node *n = &core->config->node[core->self];
+        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT];
+        struct problem_sink about = *to;
+        struct check_result result;
+
+        about.object = object;
+        for (size_t i = 0; core->checker && i < n->check_count; i++) {
+                if (!checker_result(core->checker, n->check[i].id, &result, text) ||
+                    result.state != VERDICT_DOWN)
+                        continue;
+                text_format(object, sizeof(object), "check %s", n->check[i].name);
+                struct problem *p = problem_raise(&about, &node_check_down, "check %s of %s is down: %s",
+                                                  n->check[i].name, n->name, text);
+                if (n->check[i].penalty > 0) {
+                        p->severity = SEVERITY_WARNING;
+                        p->disqualifies = false;
+                }
+        }
+}
+
+/* Raises a problem if the quorum is lost or has no spare vote, or if this node has no lease. `to` is set up
+ * for problems of the whole cluster. `online` is the number of online nodes, including this one. */
+static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
+{
+        const char *self = core->config->node[core->self].name;
+        struct survival s = cluster_survival(core->brain, to->now);
+        enum code code = survival_code(&s);
+        struct problem_sink own = *to;
+        char text[PROBLEM_TEXT_SIZE];
+
+        own.node = self;
+        survival_text(&s, text, sizeof(text));
+        if (cluster_has_lease(core->brain, to->now)) {
+                /* Report a quorum without a spare vote only if several nodes are online. With a single node
+                 * left, that fact is obvious. */
+                if (code != CODE_QUORUM_REDUNDANT && online > 1)
+                        set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
+        } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {
+                set_quorum_remedy(problem_raise(to, &no_quorum, "%s", text), &s);
+        } else if (cluster_leader(core->brain) == NODE_NONE) {
+                problem_raise(to, &no_quorum, "no quorum: no cluster leader has been elected%s%s",
+                              core->arbiter_text[0] ? "; arbiter: " : "", core->arbiter_text);
+        } else {
+                struct problem *p = problem_raise(
+                        &own, &no_quorum,
+                        "%s cannot run groups, because the cluster leader has not renewed that node's lease (its time-limited permission to run groups)",
+                        self);
+                p->severity = SEVERITY_REDUNDANCY_LOST;
+                problem_set_remedy(
+                        p,
+                        "check the network between %s and the cluster leader ('haven status --links'), and the load of both nodes",
+                        self);
+        }
+}
+
+void core_node_problems(const struct core *core, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink cluster = *to;
+        int online = 0;
+
+        cluster.node = "";
+        cluster.object = object;
+        text_format(object, sizeof(object), "cluster %s", core->config->cluster);
+        for (int i = 0; i < (int)core->config->node_count; i++) {
+                if (!core->config->node[i].name[0] || !examine_node(core, i, to))
+                        continue;
+                online++;
+                if (cluster_config_differs(core->brain, (uint8_t)i))
+                        problem_raise(&cluster, &config_differs, "%s and %s use different configurations",
+                                      to->node, core->config->node[i].name);
+        }
+        examine_own_checks(core, to);
+        examine_quorum(core, online, &cluster);
+        core_maintenance_problems(core, to);
+        if (cluster_document(core->brain)->maintenance)
+                problem_raise(&cluster, &core_maintenance_problem,
+                              "maintenance mode is on: no group fails over or switches over");
+}

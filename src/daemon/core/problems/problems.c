@@ -1,0 +1,241 @@
+/* Collects the problems of this node, exchanges them with the other nodes, and merges all reports into one
+ * list. */
+#include "daemon/core/problems/problems.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "daemon/core/group/freezing.h"
+#include "daemon/core/group/health.h"
+#include "base/problem/exchange.h"
+#include "base/problem/table.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+#define COLLECT_EVERY span_s(1)
+/* Age at which another node's report is discarded. If 20 heartbeat intervals are longer, that time is used
+ * instead. */
+#define REPORT_MAX_AGE span_s(20)
+
+_Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
+               "a problem can name every node");
+
+struct problems {
+        struct problem_table *table;
+        struct problem_exchange *exchange;
+        struct problem_list own, cluster;
+        /* each node's incarnation at the last collection, to detect that its haven-core has restarted */
+        struct incarnation incarnation[NODES_MAX];
+        struct health_marks marks;
+        instant due;
+        uint32_t recheck;
+        bool incomplete; /* memory ran out in the last collection */
+};
+
+static const struct problem_type report_missing = {
+        .code = "report-missing",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .unknown = true,
+        .remedy =
+                "if that node runs an older release of haven, upgrade it; otherwise repair its network heartbeat links, because the results are not sent over a serial link",
+};
+
+int core_problems_open(struct core *core)
+{
+        struct problems *p = calloc(1, sizeof(*p));
+
+        if (!p)
+                return -ENOMEM;
+        core->problems = p;
+        p->table = problem_table_new();
+        p->exchange = problem_exchange_new(randombytes_random());
+        return p->table && p->exchange ? 0 : -ENOMEM;
+}
+
+void core_problems_close(struct core *core)
+{
+        struct problems *p = core->problems;
+
+        if (!p)
+                return;
+        core->problems = NULL;
+        problem_table_free(p->table);
+        problem_exchange_free(p->exchange);
+        problem_list_free(&p->own);
+        problem_list_free(&p->cluster);
+        free(p);
+}
+
+static bool is_online_peer(const struct core *core, int node, instant now)
+{
+        char text[NOTE_TEXT];
+
+        return node != core->self && core->config->node[node].name[0] &&
+               cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
+}
+
+static const struct problem_list *report_of(const struct core *core, int node, instant now)
+{
+        span max_age = span_max(REPORT_MAX_AGE, span_times(cluster_timing(core->brain).heartbeat, 20));
+
+        if (node == core->self)
+                return &core->problems->own;
+        return problem_exchange_report(core->problems->exchange, node, now, max_age);
+}
+
+/* Discards the report of each node that is offline or whose haven-core has restarted. Raises a problem for
+ * each online node that has no report. */
+static void examine_reports(struct core *core, const struct problem_sink *to)
+{
+        struct problems *p = core->problems;
+
+        for (int i = 0; i < (int)core->config->node_count; i++) {
+                struct incarnation now = cluster_incarnation(core->brain, (uint8_t)i),
+                                   before = p->incarnation[i];
+                bool online = is_online_peer(core, i, to->now);
+                char object[PROBLEM_OBJECT_SIZE];
+
+                p->incarnation[i] = online ? now : (struct incarnation){0};
+                if (!online || (before.boot && (before.boot != now.boot || before.core != now.core)))
+                        problem_exchange_forget(p->exchange, i);
+                if (!online || report_of(core, i, to->now))
+                        continue;
+                struct problem_sink about = *to;
+                about.node = core->config->node[i].name;
+                about.object = object;
+                text_format(object, sizeof(object), "node %s", about.node);
+                problem_raise(
+                        &about, &report_missing,
+                        "%s is online but has not reported the results of its readiness checks (the self-tests that show whether it could take over)",
+                        about.node);
+        }
+}
+
+static void ask_sources(struct core *core, const struct problem_sink *to)
+{
+        core_node_problems(core, to);
+        core_group_problems(core, to);
+        core_survival_problems(core, to);
+        core_freezing_problems(core, to);
+        core_address_problems(core, to);
+        core_arbiter_problems(core, to);
+        core_link_problems(core, to);
+        engine_problems(core->engine, to);
+        core_fencing_problems(core, to);
+        core_monitoring_problems(core, to);
+        core_web_problems(core, to);
+}
+
+static int merge_reports(struct core *core, instant now)
+{
+        struct problems *p = core->problems;
+        int error = 0;
+
+        p->cluster.count = 0;
+        for (int i = 0; !error && i < (int)core->config->node_count; i++) {
+                const struct problem_list *report = report_of(core, i, now);
+                if (report)
+                        error = problem_list_merge(&p->cluster, report, core->config->node[i].name);
+        }
+        problem_list_rank(&p->cluster);
+        return error;
+}
+
+static void collect(struct core *core)
+{
+        struct problems *p = core->problems;
+        char object[PROBLEM_OBJECT_SIZE];
+        const struct problem_sink to = {.table = p->table,
+                                        .group = "",
+                                        .object = object,
+                                        .node = core->config->node[core->self].name,
+                                        .now = instant_now(),
+                                        .wall_us = wall_now_us(),
+                                        .recheck = p->recheck};
+
+        /* Block further collections. A probe can complete immediately and cause an event, which would
+         * otherwise call this function recursively. */
+        p->due = INSTANT_NEVER;
+        text_format(object, sizeof(object), "node %s", to.node);
+        examine_reports(core, &to);
+        ask_sources(core, &to);
+        bool failed = problem_table_finish(&to, &p->own) < 0 ||
+                      problem_exchange_publish(p->exchange, &p->own, to.now) < 0 ||
+                      merge_reports(core, to.now) < 0;
+        if (failed && !p->incomplete)
+                log_error("the list of problems is incomplete: out of memory");
+        p->incomplete = failed;
+        p->due = instant_add(to.now, COLLECT_EVERY);
+}
+
+void core_problems_turn(struct core *core)
+{
+        if (!core->problems)
+                return;
+        if (instant_reached(instant_now(), core->problems->due))
+                collect(core);
+        /* `due` is INSTANT_NEVER during a collection or a reload, when the list must not be used. */
+        if (core->problems->due.us != INSTANT_NEVER.us)
+                core_health_turn(core);
+}
+
+struct health_marks *core_health_marks(const struct core *core)
+{
+        return core->problems ? &core->problems->marks : NULL;
+}
+
+void core_problems_suspend(struct core *core)
+{
+        core->problems->due = INSTANT_NEVER;
+}
+
+void core_problems_resume(struct core *core)
+{
+        core->problems->due = INSTANT_LONG_AGO;
+        core_problems_recheck(core);
+}
+
+void core_problems_recheck(struct core *core)
+{
+        core->problems->recheck++;
+}
+
+const struct problem_list *core_problems(const struct core *core)
+{
+        return &core->problems->cluster;
+}
+
+static const char *health_of(const struct problems *p)
+{
+        if (p->cluster.count == 0)
+                return p->incomplete ? "unknown" : "ok";
+        if (!p->cluster.item[0].confirmed)
+                return "unknown";
+        return p->cluster.item[0].severity == SEVERITY_SERVICE_DOWN ? "critical" : "warning";
+}
+
+void core_problems_view(struct core *core, struct view *v)
+{
+        const struct problem_list *list = core_problems(core);
+
+        if (!core->exiting && !core->turning && core->problems->due.us != INSTANT_NEVER.us)
+                collect(core);
+        text_copy(v->health, sizeof(v->health), health_of(core->problems));
+        v->problem_count = list->count < VIEW_PROBLEMS_MAX ? (int)list->count : VIEW_PROBLEMS_MAX;
+        v->problems_omitted = (int)list->count - v->problem_count;
+        for (int i = 0; i < v->problem_count; i++)
+                v->problem[i] = list->item[i];
+}
+
+bool core_problems_write(struct core *core, int node, struct writer *w)
+{
+        return core->problems && problem_exchange_write(core->problems->exchange, node, instant_now(), w);
+}
+
+void core_problems_read(struct core *core, int node, struct reader *r)
+{
+        if (core->problems && problem_exchange_read(core->problems->exchange, node, instant_now(), r))
+                core->problems->due = INSTANT_LONG_AGO;
+}

@@ -1,0 +1,125 @@
+/* Passes the state machine's requests to the configured arbiter (quorum tiebreaker). This file also
+ * implements the weak arbiters `ping` and `none`, which decide whether this node may continue without the
+ * nodes that it cannot reach (docs/rules.md, rules 20 and 25). Each strong arbiter has its own file. */
+#include "base/duration.h"
+#include "config/node_overrides.h"
+#include "daemon/core/quorum/arbiter_diagnosis.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+void core_arbiter_said(struct core *core, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(core->arbiter_text, sizeof(core->arbiter_text), format, args);
+        va_end(args);
+}
+
+/* The returned text is meant to be appended to "HOST responds in TIME". */
+const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
+{
+        if (older)
+                return ", but cannot vote, because its saved state is out of date (haven repairs this once a majority of nodes is online)";
+        if (lost)
+                return ", but cannot vote, because it has lost its state (haven repairs this once a majority of nodes is online)";
+        if (ask == ARBITER_WATCH)
+                return "";
+        return yes ? " and votes for this node"
+                   : ", but has not voted for this node; its vote is needed only if half of the nodes are unavailable";
+}
+
+static void answer(struct core *core, bool yes, instant asked, const char *text)
+{
+        core_arbiter_said(core, "%s this node; %.120s", yes ? "votes for" : "does not vote for", text);
+        core->arbiter_answered = instant_now();
+        core_event(core, &(struct cluster_event){
+                                 .kind = CLUSTER_EV_ARBITER, .yes = yes, .asked = asked, .text = text});
+}
+
+/* Returns whether no interface with one of this node's addresses or virtual IPs has a carrier. Such a node
+ * misses heartbeats because it is isolated itself, so it must not conclude that the other nodes have
+ * failed. */
+static bool cut_off(const struct core *core)
+{
+        const struct config_node *n = &core->config->node[core->self];
+        char name[16];
+        bool carrier, known = n->address_count > 0;
+
+        for (size_t i = 0; i < n->address_count; i++)
+                if (takeover_interface_of(core->takeover, config_local_ip(n, &n->address[i]), name,
+                                          &carrier) &&
+                    carrier)
+                        return false;
+        for (size_t g = 0; g < core->config->group_count; g++)
+                for (size_t i = 0;; i++) {
+                        const struct address *a = engine_address(core->engine, (int)g, i);
+                        if (!a)
+                                break;
+                        known = true;
+                        if (address_carrier(a))
+                                return false;
+                }
+        /* No interface has a carrier. But if the configuration has neither node addresses nor virtual IPs, no
+         * interface was tested, and the node does not count as isolated. */
+        return known;
+}
+
+static void on_ping(void *user, const struct ping_answer *a)
+{
+        struct core *core = user;
+        char target[IP_TEXT], text[120], rtt[SPAN_TEXT];
+
+        core->pinging = false;
+        if (!a->any) {
+                answer(core, false, instant_now(),
+                       "this node considers itself isolated, because none of the hosts listed in 'arbiter ping' answers its pings");
+                return;
+        }
+        snprintf(text, sizeof(text), "%s answered a ping in %s",
+                 ip_format(&core->config->arbiter.target[a->which], target), duration_readable(a->rtt, rtt));
+        answer(core, true, a->sent_at, text);
+}
+
+span core_arbiter_ping_timeout(const struct core *core)
+{
+        return span_max(core->config->heartbeat, span_ms(50));
+}
+
+static void ask_ping(struct core *core)
+{
+        const struct config_arbiter *arbiter = &core->config->arbiter;
+        span timeout = core_arbiter_ping_timeout(core);
+        int error;
+
+        if (core->pinging)
+                return;
+        core->pinging = true;
+        error = pinger_ask(core->pinger, arbiter->target, arbiter->target_count, timeout, on_ping, core);
+        if (error) {
+                core->pinging = false;
+                answer(core, false, instant_now(), strerror(-error));
+        }
+}
+
+void core_ask_arbiter(struct core *core)
+{
+        if (core->config->arbiter.kind == ARBITER_DISK)
+                core_arbiter_disk_ask(core, &core->todo.question);
+        else if (core->config->arbiter.kind == ARBITER_FENCE)
+                core_arbiter_fence_ask(core, &core->todo.question);
+        else if (core->config->arbiter.kind == ARBITER_WITNESS)
+                core_arbiter_witness_ask(core, &core->todo.question);
+        else if (core->config->arbiter.kind == ARBITER_ETCD)
+                core_arbiter_etcd_ask(core, &core->todo.question);
+        else if (cut_off(core))
+                answer(core, false, instant_now(),
+                       "no interface of this node has a carrier (link signal), so this node considers itself isolated");
+        else if (core->config->arbiter.kind == ARBITER_PING)
+                ask_ping(core);
+        else
+                answer(core, true, instant_now(),
+                       "no other node is reachable on any heartbeat link, so this node assumes that the others have failed");
+}

@@ -1,0 +1,142 @@
+/* Loads the state file when haven-core starts, and saves it through a worker thread (state_writer.h) when the state
+ * machine asks for that. */
+#include "daemon/core/core.h"
+
+#include "base/log.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+/* Retry interval. A full disk usually stays full for a while, so faster retries would be wasted. */
+#define SAVE_RETRY_MS 1000
+#define SAVE_SLOW_MS  10000 /* a write that takes longer is reported as failed */
+/* An unchanged state is written again after this time, so that a failing disk is noticed within a minute. */
+#define SAVE_AGAIN_MS 45000
+
+static void tell_failure(struct core *core, int error)
+{
+        if (core->save_error != error)
+                log_error("state: cannot write to the state directory %s: %s; retrying every second",
+                          core->options.state_dir, strerror(-error));
+        core->save_error = error;
+        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_UNSAVED,
+                                                 .error = (uint8_t)(-error < UINT8_MAX ? -error : EIO)});
+}
+
+static void on_save_timer(uv_timer_t *timer)
+{
+        struct core *core = timer->data;
+
+        if (core->saving)
+                tell_failure(core, -ETIMEDOUT);
+        else
+                core_save(core);
+}
+
+void core_saved(void *user, int error)
+{
+        struct core *core = user;
+
+        core->saving = false;
+        uv_timer_start(&core->save_timer, on_save_timer, error ? SAVE_RETRY_MS : SAVE_AGAIN_MS, 0);
+        if (error) {
+                /* Until a write succeeds, this node can neither vote nor store a new version of the
+                 * replicated state. */
+                tell_failure(core, error);
+                return;
+        }
+        if (core->save_error)
+                log_info("state: %s can be written again", core->options.state_dir);
+        core->save_error = 0;
+        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_SAVED, .serial = core->save_serial});
+}
+
+void core_save_soon(struct core *core)
+{
+        if (!core->saving)
+                uv_timer_start(&core->save_timer, on_save_timer, SAVE_RETRY_MS, 0);
+}
+
+void core_save(struct core *core)
+{
+        struct cluster_state from;
+        struct state s = {0};
+
+        if (core->saving)
+                return; /* The state machine asks again when the current write has ended. */
+        cluster_state_to_save(core->brain, &from, &core->save_serial);
+        text_copy(s.node, sizeof(s.node), core->config->node[core->self].name);
+        s.valid = from.voter;
+        s.term = from.term;
+        s.voted_for = from.voted_for;
+        s.committed = from.committed;
+        s.told = from.told;
+        s.document = from.document;
+        core->saving = writer_write(core->writer, &s);
+        uv_timer_start(&core->save_timer, on_save_timer, SAVE_SLOW_MS, 0);
+}
+
+/* Discards the nodes and the group assignments of a saved state. The caller does this when the node list has
+ * changed, so that the saved node indices may refer to different nodes.
+ *
+ * This is safe because such a change requires stopping all nodes, and each node stops its leftover resources
+ * at startup. No group can therefore have an owner. The version number of the state is kept, so that future
+ * versions are newer than any that was committed before. */
+static void forget_assignments(const struct core *core, struct document *d)
+{
+        if (d->version.n)
+                log_warning(
+                        "state: the list of nodes or the heartbeat timing has changed since havend last ran here, so the saved placement of groups is discarded; the cluster leader will place all groups again");
+        d->members = core->config->members_digest;
+        d->group_count = d->member_count = 0;
+        memset(d->member, 0, sizeof(d->member));
+}
+
+bool core_understands(const struct state *state)
+{
+        if (state->document.feature_level <= release_feature_level())
+                return true;
+        fprintf(stderr,
+                "the cluster uses feature level %u (the version of the cluster protocol), but haven %s supports only level %u; a downgrade is not possible, so install the newer release\n",
+                state->document.feature_level, HAVEN_VERSION, release_feature_level());
+        return false;
+}
+
+void core_load(struct core *core, struct cluster_start *ret_start)
+{
+        struct cluster_state *to = &ret_start->state;
+        char text[STATE_TEXT];
+        struct state s;
+
+        *to = (struct cluster_state){.voted_for = NODE_NONE};
+        to->document.members = core->config->members_digest;
+        ret_start->state_valid = false;
+        int error = state_load(core->options.state_dir, &s, text);
+        if (error) {
+                log_warning("state: %s", text);
+                return;
+        }
+        if (!config_is_host(s.node, core->config->node[core->self].name)) {
+                log_warning(
+                        "state: ignoring the saved state in %s, because it belongs to node %s and not to this node; check the node name (havend -n) and the state directory (--state-dir)",
+                        core->options.state_dir, s.node);
+                return;
+        }
+        if (core->inherited.ledger->boot == 0)
+                /* The supervisor could not count this start of havend, and has already logged that. Without
+                 * the count, the node starts without a vote. */
+                return;
+        ret_start->state_valid = s.valid;
+        to->term = s.term;
+        to->voted_for = s.voted_for;
+        to->committed = s.committed;
+        to->told = s.told;
+        to->document = s.document;
+        /* Early releases did not store the members in the replicated state (`voters` is 0), and numbered the
+         * nodes according to the configuration file. The indices in such a state are meaningless if the node
+         * list has changed since. */
+        if (s.document.members != core->config->members_digest && s.document.voters == 0)
+                forget_assignments(core, &to->document);
+}

@@ -1,0 +1,219 @@
+/* Simulates what would happen if a node failed, a node went into standby, or a group were moved. Operators
+ * use the result to preview a command and to verify the cluster's redundancy. */
+#include "daemon/core/status/simulate.h"
+
+#include "base/text.h"
+#include "cluster/placement/what_if.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static const char *node_of(const struct core *core, uint8_t node)
+{
+        return node == NODE_NONE ? "" : core->config->node[node].name;
+}
+
+static bool is_there(const struct core *core, uint8_t node, instant now)
+{
+        char text[NOTE_TEXT];
+
+        return cluster_node(core->brain, node, now, text, sizeof(text)) != NODE_OFFLINE;
+}
+
+bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
+{
+        struct survival s = cluster_survival(core->brain, now);
+        bool counts = is_there(core, node, now) && cluster_votes(core->brain, node);
+
+        return s.votes - counts >= s.needed;
+}
+
+/* Only a group with `exclusive = data` can stay blocked, because it is not handed to another node while the
+ * unreachable node might still write the data (rule 15). Fencing lifts the block. So does an armed watchdog,
+ * or, with a weak arbiter, a setting that accepts the risk of split brain. */
+bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence)
+{
+        bool weak = cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
+
+        return g->data && !(can_fence && core->settings->fenceable & 1ULL << node) &&
+               !(weak ? g->accept_split : cluster_watchdog(core->brain, node).us != 0);
+}
+
+static uint8_t owner_of(const struct core *core, int group)
+{
+        const struct assignment *a =
+                document_group_const(cluster_document(core->brain), core->settings->group[group].id);
+
+        return a ? a->owner : NODE_NONE;
+}
+
+/* Returns the node on which the group would run, or NODE_NONE, with the reason in *ret_why. `lost` has a bit
+ * for each node that fails. */
+static uint8_t goes_to(const struct core *core, const struct placement *to, int group, uint64_t lost,
+                       const char **ret_why)
+{
+        uint8_t from = owner_of(core, group);
+
+        *ret_why = placement_reason_text(to[group].why);
+        if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
+            !core_stays_blocked(core, &core->settings->group[group], from, true))
+                return to[group].to;
+        *ret_why = "the cluster could not confirm that the failed node has stopped using the data";
+        return NODE_NONE;
+}
+
+static json_t *moves_json(const struct core *core, const struct placement *to, uint64_t lost, bool quorum)
+{
+        json_t *moves = json_array();
+
+        /* Iterate over the groups only. Cluster locks follow them in the same array, and are not shown. */
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                const struct cluster_group *group = &core->settings->group[g];
+                const char *why = "the quorum would be lost";
+                uint8_t from = owner_of(core, g),
+                        node = quorum ? goes_to(core, to, g, lost, &why) : NODE_NONE;
+                if (!group->everywhere && from != node)
+                        json_array_append_new(moves, json_pack("{s:s, s:s, s:s, s:s}", "group", group->name,
+                                                               "from", node_of(core, from), "to",
+                                                               node_of(core, node), "why", why));
+        }
+        return moves;
+}
+
+static json_t *case_json(const char *what, const char *group, const char *node, bool quorum, json_t *moves)
+{
+        return json_pack("{s:s, s:s, s:s, s:b, s:o}", "what", what, "group", group, "node", node, "quorum",
+                         quorum, "moves", moves);
+}
+
+static json_t *node_case(const struct core *core, uint8_t node, bool lost)
+{
+        const struct what_if what = {.lost = lost ? 1ULL << node : 0,
+                                     .standby = lost ? 0 : 1ULL << node,
+                                     .group = CLUSTER_GROUPS_MAX};
+        bool quorum = !lost || core_has_quorum_without(core, node, instant_now());
+        struct placement to[CLUSTER_GROUPS_MAX];
+
+        what_if(core->brain, &what, to, NULL);
+        return case_json(lost ? "loss" : "standby", "", node_of(core, node), quorum,
+                         moves_json(core, to, what.lost, quorum));
+}
+
+static json_t *move_case(const struct core *core, uint8_t group, uint8_t node)
+{
+        const struct what_if what = {.group = group, .to = node};
+        struct placement to[CLUSTER_GROUPS_MAX];
+        enum place place = PLACE_FIT;
+
+        what_if(core->brain, &what, to, &place);
+        json_t *json = case_json("move", core->settings->group[group].name, node_of(core, node), true,
+                                 moves_json(core, to, 0, true));
+        if (to[group].to == node)
+                return json;
+        json_object_set_new(json, "refused",
+                            json_string(place == PLACE_FIT ? placement_reason_text(PLACEMENT_NO_ROOM)
+                                                           : place_text(place)));
+        json_object_set_new(
+                json, "code",
+                json_string(code_name(place == PLACE_FIT ? CODE_NO_CAPACITY : place_code(place))));
+        return json;
+}
+
+int core_foresee(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases)
+{
+        const struct core *core = user;
+        int node = r->node[0] ? core_find_node(core, r->node, text, size) : -1;
+        int group = r->group[0] ? core_find_group(core, r->group, text, size) : -1;
+
+        if ((r->node[0] && node < 0) || (r->group[0] && group < 0))
+                return -ENOENT;
+        if (r->group[0] && !r->node[0]) {
+                snprintf(
+                        text, size,
+                        "the simulation request 'foresee' names group %s but no target node; add the JSON member 'node'",
+                        r->group);
+                return -EINVAL;
+        }
+        *ret_cases = json_array();
+        if (r->group[0]) {
+                json_array_append_new(*ret_cases, move_case(core, (uint8_t)group, (uint8_t)node));
+                return 0;
+        }
+        for (int i = 0; i < (int)core->config->node_count; i++) {
+                if (!core->config->node[i].name[0] || (node >= 0 && i != node))
+                        continue;
+                json_array_append_new(*ret_cases, node_case(core, (uint8_t)i, true));
+                json_array_append_new(*ret_cases, node_case(core, (uint8_t)i, false));
+        }
+        return 0;
+}
+
+/* --- Groups that further failures would stop, although a quorum remains --- */
+
+/* Simulates the failure of the nodes in the bit mask `lost`. Returns a bit mask of the groups that run on
+ * these nodes and would stop, because no other node could run them. Stores in *ret_next a bit mask of the
+ * nodes that would take over the other groups of the failed nodes. */
+static uint64_t stopped_without(const struct core *core, uint64_t lost, uint64_t *ret_next)
+{
+        const struct what_if what = {.lost = lost, .group = CLUSTER_GROUPS_MAX};
+        struct placement to[CLUSTER_GROUPS_MAX];
+        uint64_t stopped = 0;
+        const char *why;
+
+        *ret_next = 0;
+        what_if(core->brain, &what, to, NULL);
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                uint8_t from = owner_of(core, g), next = goes_to(core, to, g, lost, &why);
+                bool wanted = to[g].why != PLACEMENT_DISABLED && to[g].why != PLACEMENT_HALTED;
+                if (from == NODE_NONE || !(lost & 1ULL << from) || !wanted)
+                        continue;
+                if (next == NODE_NONE)
+                        stopped |= 1ULL << g;
+                else
+                        *ret_next |= 1ULL << next;
+        }
+        return stopped;
+}
+
+static void say_stopped(const struct core *core, uint64_t lost, uint64_t stopped, char *text, size_t size)
+{
+        int node = __builtin_ctzll(lost), other = 63 - __builtin_clzll(lost),
+            group = __builtin_ctzll(stopped), count = __builtin_popcountll(stopped);
+        size_t n = strlen(text);
+
+        n += text_format(text + n, size - n, "%sif %s", n ? "; " : "", core->config->node[node].name);
+        if (other != node)
+                n += text_format(text + n, size - n, " and %s", core->config->node[other].name);
+        n += text_format(text + n, size - n, " %s, %s", other == node ? "fails" : "fail",
+                         core->config->group[group].name);
+        if (count > 1)
+                text_format(text + n, size - n, " and %d more group%s stop", count - 1,
+                            count == 2 ? "" : "s");
+        else
+                text_format(text + n, size - n, " stops");
+}
+
+void core_foresee_stops(const struct core *core, int failures, char *text, size_t size)
+{
+        uint64_t owners = 0, next[NODES_MAX] = {0}, none, stopped;
+        uint8_t nodes = (uint8_t)core->config->node_count;
+        instant now = instant_now();
+
+        text[0] = '\0';
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                uint8_t owner = owner_of(core, g);
+                /* Simulate only the failure of owners that are online. An offline owner has already
+                 * failed. */
+                if (owner != NODE_NONE && is_there(core, owner, now))
+                        owners |= 1ULL << owner;
+        }
+        for (uint8_t i = 0; failures > 0 && i < nodes; i++)
+                if (owners & 1ULL << i && (stopped = stopped_without(core, 1ULL << i, &next[i])))
+                        say_stopped(core, 1ULL << i, stopped, text, size);
+        for (uint8_t i = 0; failures > 1 && i < nodes; i++)
+                for (uint8_t k = 0; k < nodes && !text[0]; k++)
+                        if (next[i] & 1ULL << k &&
+                            (stopped = stopped_without(core, 1ULL << i | 1ULL << k, &none)))
+                                say_stopped(core, 1ULL << i | 1ULL << k, stopped, text, size);
+}

@@ -1,0 +1,335 @@
+/* Manages the cgroup through which the supervisor can kill all processes of the groups. */
+#include "daemon/supervisor/cgroup.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "state/paths.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
+#define CGROUP_BYTES_MAX    8192
+/* Number of pauses of EMPTY_PAUSE_NS (two seconds in total) for which to wait until a cgroup is empty. */
+#define EMPTY_TRIES    200
+#define EMPTY_PAUSE_NS 10000000
+
+/* Extracts the path from the line of the unified hierarchy, which begins with "0::" (cgroups(7)). */
+static bool own_cgroup(const char *cgroup, char *own, size_t size)
+{
+        const char *line = strncmp(cgroup, "0::", 3) == 0 ? cgroup : strstr(cgroup, "\n0::");
+
+        if (!line)
+                return false;
+        line += line[0] == '\n' ? 4 : 3;
+        size_t n = strcspn(line, "\n");
+        if (n >= size || n == 0 || line[0] != '/')
+                return false;
+        memcpy(own, line, n);
+        own[n] = '\0';
+        return true;
+}
+
+/* Decodes the \ooo escapes that mountinfo uses for space, tab, newline and backslash (proc(5)). */
+static void unescape(char *text)
+{
+        char *to = text;
+
+        for (const char *at = text; *at; at++) {
+                if (at[0] == '\\' && at[1] >= '0' && at[1] <= '3' && at[2] >= '0' && at[2] <= '7' &&
+                    at[3] >= '0' && at[3] <= '7') {
+                        *to++ = (char)((at[1] - '0') * 64 + (at[2] - '0') * 8 + (at[3] - '0'));
+                        at += 3;
+                } else {
+                        *to++ = *at;
+                }
+        }
+        *to = '\0';
+}
+
+/* Parses one line of mountinfo, and returns whether it is a cgroup2 mount. The format is "ID PARENT
+ * MAJOR:MINOR ROOT MOUNTPOINT OPTIONS... - TYPE SOURCE OPTIONS". */
+static bool cgroup2_mount(const char *line, size_t n, char root[static PATH_SIZE],
+                          char point[static PATH_SIZE])
+{
+        char text[2 * PATH_SIZE + 128];
+        char *rest = text;
+
+        if (n >= sizeof(text))
+                return false;
+        memcpy(text, line, n);
+        text[n] = '\0';
+        const char *type = strstr(text, " - ");
+        if (!type || strncmp(type + 3, "cgroup2 ", 8) != 0)
+                return false;
+        for (int field = 0; field < 3; field++)
+                if (!strsep(&rest, " "))
+                        return false;
+        const char *root_text = strsep(&rest, " "), *point_text = strsep(&rest, " ");
+        if (!rest || !text_copy(root, PATH_SIZE, root_text) || !text_copy(point, PATH_SIZE, point_text))
+                return false;
+        unescape(root);
+        unescape(point);
+        return true;
+}
+
+/* Returns the part of `own` that is below the mount's root, or NULL if the mount does not contain `own`. */
+static const char *below(const char *root, const char *own)
+{
+        size_t n = strcmp(root, "/") == 0 ? 0 : strlen(root);
+
+        if (strncmp(own, root, n) != 0 || (own[n] != '/' && own[n] != '\0'))
+                return NULL;
+        return strcmp(own + n, "/") == 0 ? "" : own + n;
+}
+
+int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size_t size)
+{
+        char own[PATH_SIZE], root[PATH_SIZE], point[PATH_SIZE];
+
+        if (!own_cgroup(cgroup, own, sizeof(own)))
+                return -ENOENT;
+        for (const char *line = mountinfo; *line;) {
+                size_t n = strcspn(line, "\n");
+                const char *rest;
+                if (cgroup2_mount(line, n, root, point) && (rest = below(root, own)))
+                        return (size_t)snprintf(path, size, "%s%s", point, rest) < size ? 0 : -ENAMETOOLONG;
+                line += n + (line[n] == '\n');
+        }
+        return -ENOENT;
+}
+
+/* Reads a file of /proc, which reports no size, into a buffer for `max` bytes. The caller frees the result.
+ * Returns NULL and sets errno on failure. */
+static char *read_text(const char *path, size_t max)
+{
+        char *text = malloc(max + 1);
+
+        if (!text)
+                return NULL;
+        ssize_t n = file_read(path, text, max);
+        if (n < 0) {
+                free(text);
+                errno = (int)-n;
+                return NULL;
+        }
+        text[n] = '\0';
+        return text;
+}
+
+static int own_path(pid_t pid, char *path, size_t size)
+{
+        char proc[64] = "/proc/self/cgroup";
+
+        if (pid)
+                snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
+        char *mountinfo = read_text("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX);
+        char *cgroup = mountinfo ? read_text(proc, CGROUP_BYTES_MAX) : NULL;
+        int error = cgroup ? cgroup_path_find(mountinfo, cgroup, path, size) : -errno;
+
+        free(cgroup);
+        free(mountinfo);
+        return error;
+}
+
+bool cgroup_lives_on(const char *path, pid_t pid)
+{
+        char proc[64], own[PATH_SIZE], beside[PATH_SIZE];
+        const char *name = strrchr(path, '/');
+
+        snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
+        char *text = name ? read_text(proc, CGROUP_BYTES_MAX) : NULL;
+        bool found = text && own_cgroup(text, own, sizeof(own)) &&
+                     (size_t)snprintf(beside, sizeof(beside), "%s" CGROUP_DATA "/", name) < sizeof(beside) &&
+                     strstr(own, beside);
+        free(text);
+        return found;
+}
+
+static int write_file(const char *dir, const char *name, const char *text)
+{
+        char path[PATH_SIZE + 64];
+
+        if ((size_t)snprintf(path, sizeof(path), "%s/%s", dir, name) >= sizeof(path))
+                return -ENAMETOOLONG;
+        int fd = open(path, O_WRONLY | O_CLOEXEC);
+        if (fd == -1)
+                return -errno;
+        int error = write(fd, text, strlen(text)) == -1 ? -errno : 0;
+        close(fd);
+        return error;
+}
+
+/* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
+ * is forked in the meantime is killed in the caller's next round, or escapes. Such kernels offer no better
+ * guarantee. */
+static void kill_listed(const char *dir)
+{
+        char path[PATH_SIZE + 64], line[32];
+
+        snprintf(path, sizeof(path), "%s/cgroup.procs", dir);
+        FILE *procs = fopen(path, "re");
+        if (!procs)
+                return;
+        while (fgets(line, sizeof(line), procs)) {
+                long pid = strtol(line, NULL, 10);
+                if (pid > 1)
+                        kill((pid_t)pid, SIGKILL);
+        }
+        fclose(procs);
+}
+
+/* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or
+ * 0. */
+static int each_directory(const char *path, int (*visit)(const char *dir))
+{
+        char *roots[] = {(char *)path, NULL};
+        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+        FTSENT *entry;
+        int first_error = 0;
+
+        if (!tree)
+                return -errno;
+        while ((entry = fts_read(tree))) {
+                if (entry->fts_info != FTS_DP)
+                        continue;
+                int error = visit(entry->fts_path);
+                if (error && !first_error)
+                        first_error = error;
+        }
+        fts_close(tree);
+        return first_error;
+}
+
+static int visit_kill(const char *dir)
+{
+        kill_listed(dir);
+        return 0;
+}
+
+static int visit_remove(const char *dir)
+{
+        return rmdir(dir) == -1 && errno != ENOENT ? -errno : 0;
+}
+
+int cgroup_kill(const char *path)
+{
+        int error = write_file(path, "cgroup.kill", "1");
+
+        if (error != -ENOENT || access(path, F_OK) == -1)
+                return error;
+        return each_directory(path, visit_kill);
+}
+
+/* A cgroup cannot be removed while it has processes, and killed processes take a moment to leave it. This
+ * function therefore waits first. */
+int cgroup_clear(const char *path)
+{
+        const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
+
+        for (int i = 0; i < EMPTY_TRIES && cgroup_populated(path); i++) {
+                cgroup_kill(path);
+                nanosleep(&pause, NULL);
+        }
+        return each_directory(path, visit_remove);
+}
+
+/* Moves the processes of one cgroup. Repeats until the cgroup is empty, because a process may fork or exit in
+ * the meantime. */
+static int move_processes(const char *from, const char *to)
+{
+        const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
+        char path[PATH_MAX], line[32];
+
+        if ((size_t)snprintf(path, sizeof(path), "%s/cgroup.procs", from) >= sizeof(path))
+                return -ENAMETOOLONG;
+        for (int i = 0; i < EMPTY_TRIES; i++) {
+                FILE *procs = fopen(path, "re");
+                bool empty = true;
+                int error = 0;
+                if (!procs)
+                        return errno == ENOENT ? 0 : -errno;
+                while ((!error || error == -ESRCH) && fgets(line, sizeof(line), procs)) {
+                        empty = false;
+                        /* The kernel lists a process in another PID namespace as 0. Writing 0 would move this
+                         * process instead. */
+                        error = atoi(line) > 0 ? write_file(to, "cgroup.procs", line) : -EPERM;
+                }
+                fclose(procs);
+                if (empty || (error && error != -ESRCH))
+                        return error;
+                if (i > 0)
+                        nanosleep(&pause, NULL);
+        }
+        return -EBUSY;
+}
+
+static int move_tree(const char *from, const char *to)
+{
+        char *roots[] = {(char *)from, NULL}, target[PATH_SIZE];
+        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+        FTSENT *entry;
+        int error = 0;
+
+        if (!tree)
+                return -errno;
+        while (!error && (entry = fts_read(tree))) {
+                if (entry->fts_info != FTS_D)
+                        continue;
+                if ((size_t)snprintf(target, sizeof(target), "%s%s", to, entry->fts_path + strlen(from)) >=
+                    sizeof(target))
+                        error = -ENAMETOOLONG;
+                else if (mkdir(target, 0755) == -1 && errno != EEXIST)
+                        error = -errno;
+                else
+                        error = move_processes(entry->fts_path, target);
+        }
+        fts_close(tree);
+        return error;
+}
+
+int cgroup_move(const char *from, const char *to)
+{
+        if (strcmp(from, to) == 0)
+                return 0;
+        int error = move_tree(from, to);
+        if (error)
+                move_tree(to, from);
+        each_directory(error ? to : from, visit_remove);
+        return error;
+}
+
+int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size)
+{
+        char own[PATH_SIZE];
+        int error = own_path(pid, own, sizeof(own));
+
+        if (!error && (size_t)snprintf(path, size, "%s/haven.%08x", own, text_id(run_dir)) >= size)
+                error = -ENAMETOOLONG;
+        return error;
+}
+
+int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers)
+{
+        int error = cgroup_path_for(0, run_dir, path, size);
+
+        *ret_leftovers = false;
+        if (!error && access(path, F_OK) == 0) {
+                *ret_leftovers = cgroup_populated(path);
+                error = cgroup_clear(path);
+        }
+        if (!error && mkdir(path, 0755) == -1)
+                error = -errno;
+        if (error)
+                path[0] = '\0';
+        return error;
+}

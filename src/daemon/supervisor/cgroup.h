@@ -1,0 +1,43 @@
+/* Finds, creates, kills and removes the supervisor's cgroup (version 2). Every process below this cgroup was
+ * started by haven.
+ *
+ * See cgroups(7) and the kernel's Documentation/admin-guide/cgroup-v2.rst. */
+#pragma once
+
+#include "base/system/liveness.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/types.h>
+
+/* Suffix of the sibling cgroup for database servers, which survive a forced release. A database on a former
+ * owner cannot endanger the data (docs/rules.md, K1 to K8), and killing it would only make crash recovery
+ * necessary. */
+#define CGROUP_DATA ".data"
+
+/* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and
+ * /proc/self/cgroup. Returns 0, -ENOENT if no cgroup2 mount contains it, or -ENAMETOOLONG. */
+int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size_t size);
+
+/* Creates the cgroup haven.HASH below this process's own cgroup. HASH is derived from the run directory, to
+ * keep several havend instances on one machine apart. Processes that an earlier supervisor left in the cgroup
+ * are killed first, and *ret_leftovers tells whether there were any. Returns 0, or a negative errno with
+ * `path` set to "". */
+int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
+
+/* Writes to `path` the cgroup that cgroup_claim() would choose in the process `pid`, or in this process if
+ * `pid` is 0. Returns 0 or a negative errno. */
+int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size);
+/* Moves every process in and below `from` to the same place below `to`, and removes `from`. Returns 0, or a
+ * negative errno after moving the processes back. */
+int cgroup_move(const char *from, const char *to);
+
+/* Returns whether the process is in the CGROUP_DATA sibling of the supervisor's cgroup `path`, and must
+ * therefore survive a release. */
+bool cgroup_lives_on(const char *path, pid_t pid);
+
+/* Sends SIGKILL to every process in the cgroup and below it. Returns 0 or a negative errno. */
+int cgroup_kill(const char *path);
+/* Kills the remaining processes, waits for up to two seconds, and removes the cgroup with all its
+ * descendants. Returns 0, -EBUSY if a process does not exit, or another negative errno. */
+int cgroup_clear(const char *path);

@@ -1,0 +1,282 @@
+/* Lets the supervisor exit while the groups keep running, and lets the next supervisor continue as the same
+ * incarnation (rule 39).
+ *
+ * In between, haven-detached (fd_holder.h) keeps the ledger and the guards' pipe. systemd kills whatever remains in a unit
+ * that stops, so the holder runs in a scope unit, and the resources' cgroups move there and back. STATE_DIR/detached records
+ * the holder and that cgroup. RUN_DIR/detached is a copy, so that the resources are found even if the state directory is lost. */
+#include "daemon/supervisor/supervisor.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "state/state_file.h"
+#include "daemon/supervisor/cgroup.h"
+#include "daemon/supervisor/fd_holder.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define HOLDER_START_MS 10000
+#define RECORD_SIZE     (LEDGER_PATH + 64)
+
+/* The contents of STATE_DIR/detached, stored as "PID STARTTIME\nCGROUP\n". */
+struct record {
+        int pid;
+        unsigned long long started;
+        char cgroup[LEDGER_PATH];
+};
+
+static int record_write(const struct supervisor *s, const struct record *r)
+{
+        char path[PATH_SIZE], copy[PATH_SIZE], text[RECORD_SIZE];
+        size_t n = text_format(text, sizeof(text), "%d %llu\n%s\n", r->pid, r->started, r->cgroup);
+        int error = path_join(s->options.state_dir, PATH_DETACHED, path);
+
+        if (!error)
+                error = path_join(s->options.run_dir, PATH_DETACHED, copy);
+        if (!error)
+                error = file_replace(path, text, n, 0600);
+        if (!error)
+                error = file_replace(copy, text, n, 0600);
+        return error;
+}
+
+/* Stores the name of the file in `path`. -ENOENT: the directory has no record. */
+static int record_read(const char *directory, char path[static PATH_SIZE], struct record *ret_record)
+{
+        char text[RECORD_SIZE];
+        int head = 0, error = path_join(directory, PATH_DETACHED, path);
+        ssize_t n = error ? error : file_read(path, text, sizeof(text) - 1);
+
+        if (n == -ENOTDIR)
+                return -ENOENT;
+        if (n <= 0)
+                return n < 0 ? (int)n : -EBADMSG;
+        if (text[n - 1] != '\n')
+                return -EBADMSG;
+        text[n - 1] = '\0';
+        if (sscanf(text, "%d %llu\n%n", &ret_record->pid, &ret_record->started, &head) != 2 ||
+            ret_record->pid <= 1 || !text_copy(ret_record->cgroup, sizeof(ret_record->cgroup), text + head))
+                return -EBADMSG;
+        /* Accept only one of haven's cgroups, because discard() may kill its processes. */
+        const char *name = strrchr(ret_record->cgroup, '/');
+        return name && strncmp(name, "/haven.", strlen("/haven.")) == 0 ? 0 : -EBADMSG;
+}
+
+static void record_remove(const struct supervisor *s)
+{
+        char path[PATH_SIZE];
+
+        if (path_join(s->options.run_dir, PATH_DETACHED, path) == 0)
+                unlink(path);
+        if (path_join(s->options.state_dir, PATH_DETACHED, path) == 0)
+                unlink(path);
+}
+
+/* --- Exiting --- */
+
+static _Noreturn void holder_become(const struct supervisor *s, char *program, int ready)
+{
+        int fds[] = {s->ledger_fd, s->life_write, ready};
+        char unit[64];
+        /* The After= list gives the scope the same place in the shutdown order as havend.service. */
+        char *argv[] = {
+                "systemd-run",
+                "--scope",
+                "--quiet",
+                "--collect",
+                unit,
+                "--description=Resources of a detached haven node",
+                "--property=Delegate=yes",
+                "--property=After=network.target local-fs.target remote-fs-pre.target blk-availability.service resource-agents-deps.target",
+                program,
+                NULL};
+        bool is_unit = getenv("INVOCATION_ID") && access("/run/systemd/system", F_OK) == 0;
+        char **command = is_unit ? argv : argv + COUNT(argv) - 2;
+
+        setsid();
+        for (size_t i = 0; i < COUNT(fds); i++)
+                fds[i] = fcntl(fds[i], F_DUPFD_CLOEXEC, HOLDER_FDS_END);
+        for (size_t i = 0; i < COUNT(fds); i++)
+                dup2(fds[i], HOLDER_LEDGER_FD + (int)i);
+        text_format(unit, sizeof(unit), "--unit=" HOLDER_PROGRAM "-%d", (int)getpid());
+        unsetenv("NOTIFY_SOCKET");
+        execvp(command[0], command);
+        dprintf(STDERR_FILENO, "havend: cannot run %s: %s\n", command[0], strerror(errno));
+        _exit(HAVEND_EXIT_FAILURE);
+}
+
+/* Starts the holder and waits until it is running. Sets r->pid as soon as a process exists, even if the
+ * function then fails. */
+static int holder_start(const struct supervisor *s, struct record *r)
+{
+        char program[PATH_SIZE], byte;
+        int ready[2], error = path_program(HOLDER_PROGRAM, program);
+
+        if (error)
+                return error;
+        if (pipe2(ready, O_CLOEXEC) == -1)
+                return -errno;
+        r->pid = fork();
+        if (r->pid == 0)
+                holder_become(s, program, ready[1]);
+        error = r->pid == -1 ? -errno : 0;
+        close(ready[1]);
+        if (!error && poll(&(struct pollfd){.fd = ready[0], .events = POLLIN}, 1, HOLDER_START_MS) != 1)
+                error = -ETIMEDOUT;
+        if (!error && read(ready[0], &byte, 1) != 1)
+                error = -ESRCH;
+        close(ready[0]);
+        r->started = error ? 0 : process_started(r->pid);
+        return error;
+}
+
+bool detach_leave(struct supervisor *s)
+{
+        const char *step = "start " HOLDER_PROGRAM;
+        struct record r = {0};
+
+        watchdog_suspend(s);
+        int error = holder_start(s, &r);
+        if (!error)
+                error = cgroup_path_for(r.pid, s->options.run_dir, r.cgroup, sizeof(r.cgroup));
+        if (!error) {
+                step = "write the file '" PATH_DETACHED "' in the state and run directories";
+                error = record_write(s, &r);
+        }
+        if (!error) {
+                step = "move the resources' processes to another cgroup";
+                error = cgroup_move(s->ledger->cgroup_root, r.cgroup);
+        }
+        if (!error) {
+                log_info(
+                        "detached: the groups keep running without monitoring until havend is started again");
+                return true;
+        }
+        log_error("cannot detach: cannot %s: %s", step, strerror(-error));
+        if (r.pid > 0)
+                kill(r.pid, SIGKILL);
+        record_remove(s);
+        return false;
+}
+
+/* --- Starting --- */
+
+static bool holder_runs(const struct record *r)
+{
+        char path[64], name[32] = "";
+
+        text_format(path, sizeof(path), "/proc/%d/comm", r->pid);
+        return process_started(r->pid) == r->started && file_read(path, name, sizeof(name) - 1) > 0 &&
+               strcmp(name, HOLDER_PROGRAM "\n") == 0;
+}
+
+static int holder_open(const struct record *r, int number, int flags, int *ret_fd)
+{
+        char path[64];
+
+        text_format(path, sizeof(path), "/proc/%d/fd/%d", r->pid, number);
+        *ret_fd = open(path, flags | O_CLOEXEC);
+        return *ret_fd == -1 ? -errno : 0;
+}
+
+/* Returns whether the shared memory state is still valid: neither another havend nor `haven init` has run
+ * here since the node detached. */
+static bool is_current(const struct supervisor *s, struct ledger *l)
+{
+        uint64_t boot;
+
+        return state_boot_read(s->options.state_dir, &boot) == 0 && boot == l->boot && ledger_is_detached(l);
+}
+
+/* Takes over the shared memory state from the holder. Returns 0 or a negative errno; -ESTALE means that there
+ * is nothing to resume. */
+static int take_ledger(struct supervisor *s, const struct record *r)
+{
+        int error = holder_runs(r) ? holder_open(r, HOLDER_LEDGER_FD, O_RDWR, &s->ledger_fd) : -ESTALE;
+
+        if (error) /* A process that has exited has no descriptors. */
+                return error == -ENOENT ? -ESTALE : error;
+        error = ledger_map(s->ledger_fd, &s->ledger);
+        if (error || is_current(s, s->ledger))
+                return error;
+        ledger_unmap(s->ledger);
+        close(s->ledger_fd);
+        s->ledger = NULL;
+        return -ESTALE;
+}
+
+static int take_resources(struct supervisor *s, const struct record *r)
+{
+        char own[LEDGER_PATH];
+        int error = cgroup_path_for(0, s->options.run_dir, own, sizeof(own));
+
+        if (!error && strcmp(strrchr(own, '/'), strrchr(r->cgroup, '/')) != 0)
+                return -EXDEV;
+        close(s->life_read);
+        close(s->life_write);
+        if (!error)
+                error = holder_open(r, HOLDER_LIFE_FD, O_RDONLY | O_NONBLOCK, &s->life_read);
+        if (!error)
+                error = holder_open(r, HOLDER_LIFE_FD, O_WRONLY, &s->life_write);
+        if (!error)
+                error = cgroup_move(r->cgroup, own);
+        if (!error)
+                text_copy(s->ledger->cgroup_root, sizeof(s->ledger->cgroup_root), own);
+        return error;
+}
+
+/* Kills the processes that the detached node left running. This start counts as a new incarnation, whose
+ * first haven-core stops the other resources (rule 13). */
+static void discard(const struct record *r)
+{
+        log_warning(
+                "this node was detached, but it has rebooted, " HOLDER_PROGRAM
+                " has exited, or the state directory has changed since; stopping any resources that are still running");
+        cgroup_clear(r->cgroup);
+}
+
+int detach_resume(struct supervisor *s)
+{
+        char path[PATH_SIZE];
+        struct record r = {0};
+        int error = record_read(s->options.state_dir, path, &r);
+        bool state_is_lost = error == -ENOENT;
+
+        if (state_is_lost)
+                error = record_read(s->options.run_dir, path, &r);
+        if (error == -ENOENT) {
+                record_remove(s);
+                return 0;
+        }
+        if (error) {
+                log_error(
+                        "cannot read %s: %s; this node may be detached. If none of its resources is running, remove the file and start havend again",
+                        path, strerror(-error));
+                return HAVEND_EXIT_CONFIG;
+        }
+        error = state_is_lost ? -ESTALE : take_ledger(s, &r);
+        if (!error)
+                error = take_resources(s, &r);
+        if (error && error != -ESTALE) {
+                log_error(
+                        "cannot adopt the running resources of this detached node: %s. Fix the cause, or give the resources up with 'kill -KILL %d'; then start havend again",
+                        error == -EBADMSG ? "a later release of havend has detached the node"
+                        : error == -EXDEV ? "havend used another run directory (--run-dir)"
+                                          : strerror(-error),
+                        r.pid);
+                return HAVEND_EXIT_CONFIG;
+        }
+        if (holder_runs(&r))
+                kill(r.pid, SIGKILL);
+        if (error)
+                discard(&r);
+        record_remove(s);
+        return 0;
+}

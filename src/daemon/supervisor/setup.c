@@ -1,0 +1,204 @@
+/* Initializes the supervisor: locks the directories, increments the boot count, and creates the shared
+ * memory, the descriptors and the cgroup. */
+#include "daemon/supervisor/supervisor.h"
+
+#include "base/log.h"
+#include "base/system/protection.h"
+#include "base/text.h"
+#include "state/state_file.h"
+#include "daemon/supervisor/cgroup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/timerfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define OOM_PATH "/proc/self/oom_score_adj"
+
+static int oom_protect(struct supervisor *s)
+{
+        int fd = open(OOM_PATH, O_RDWR | O_CLOEXEC);
+        if (fd == -1)
+                return -errno;
+        ssize_t n = read(fd, s->oom_adjust, sizeof(s->oom_adjust) - 1);
+        s->oom_adjust[n > 0 ? n : 0] = '\0';
+        int error = write(fd, "-1000", 5) == -1 ? -errno : 0;
+        close(fd);
+        return error;
+}
+
+void privileges_take(struct supervisor *s)
+{
+        struct protections protections = {0};
+
+        protection_set_realtime(&protections, PRIORITY_SUPERVISOR);
+        protection_lock_memory(&protections);
+        int error = oom_protect(s);
+        if (error)
+                protection_note_oom(&protections, error);
+        protection_check_capabilities(&protections);
+        protection_log(&protections);
+}
+
+/* Seconds that are added to the wall clock time to form a new boot count. The lost count may itself have been
+ * initialized from the clock recently and incremented since, and the new count must be higher. */
+#define BOOT_AHEAD 60
+
+/* Creates and returns a new boot count after the old one was lost. Returns 0 if the count cannot be
+ * written.
+ *
+ * Without the old count, there is no way to know whether the state file is current, so the file is renamed
+ * and the node starts without state. The new count is based on the clock, like that of `haven init`, so that
+ * it is higher than any that a peer remembers (docs/rules.md, rule 6). */
+static uint64_t boot_anew(const char *state_dir)
+{
+        char path[PATH_SIZE], aside[PATH_SIZE + 8];
+        uint64_t boot = (uint64_t)time(NULL) + BOOT_AHEAD;
+
+        mkdir(state_dir, 0700);
+        if (path_join(state_dir, PATH_CLUSTER, path) == 0) {
+                snprintf(aside, sizeof(aside), "%s.aside", path);
+                rename(path, aside);
+        }
+        return state_boot_write(state_dir, boot) < 0 ? 0 : boot;
+}
+
+static uint64_t boot_next(const char *state_dir)
+{
+        uint64_t boot;
+        int error = state_boot_next(state_dir, &boot);
+
+        if (boot)
+                return boot;
+        log_error(
+                "%s/%s: %s; this node cannot vote in leader elections for now. An existing cluster repairs this automatically; for a new cluster, run 'haven init'",
+                state_dir, PATH_BOOT,
+                error == -EBADMSG ? "the file is corrupt"
+                : error           ? strerror(-error)
+                                  : "file not found");
+        return error && error != -EBADMSG ? 0 : boot_anew(state_dir);
+}
+
+int signals_open(struct supervisor *s)
+{
+        sigset_t ours;
+
+        sigemptyset(&ours);
+        sigaddset(&ours, SIGTERM);
+        sigaddset(&ours, SIGINT);
+        sigaddset(&ours, SIGHUP);
+        sigaddset(&ours, SIGCHLD);
+        sigprocmask(SIG_BLOCK, &ours, NULL);
+        s->signals = signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
+        s->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+        s->lease = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+        return s->signals == -1 || s->timer == -1 || s->lease == -1 ? -errno : 0;
+}
+
+static int descriptors(struct supervisor *s)
+{
+        int life[2];
+        int error = signals_open(s);
+
+        if (error)
+                return error;
+        s->watch = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        if (s->watch == -1 || pipe2(life, O_CLOEXEC) == -1)
+                return -errno;
+        s->life_read = life[0];
+        s->life_write = life[1];
+        return prctl(PR_SET_CHILD_SUBREAPER, 1) == -1 ? -errno : 0;
+}
+
+static void cgroup_setup(struct supervisor *s)
+{
+        struct ledger *l = s->ledger;
+        bool leftovers;
+        int error = cgroup_claim(s->options.run_dir, l->cgroup_root, sizeof(l->cgroup_root), &leftovers);
+
+        if (leftovers)
+                log_warning("cgroup: killed processes that an earlier havend had left running");
+        if (error) {
+                struct protections protections = {0};
+
+                protection_note_cgroup(&protections, error);
+                protection_log(&protections);
+        }
+}
+
+/* Warns if other users can write to the state directory, because they could undo the votes that this node has
+ * cast. */
+static void warn_of_others(const char *state_dir)
+{
+        struct stat st;
+
+        if (stat(state_dir, &st) == 0 &&
+            ((st.st_uid != 0 && st.st_uid != geteuid()) || (st.st_mode & S_IWOTH)))
+                log_warning(
+                        "%s is writable by users other than root, who could alter this node's saved votes in "
+                        "leader elections; run: chown root %s; chmod 700 %s",
+                        state_dir, state_dir, state_dir);
+}
+
+/* Locks the state directory. Two havend instances that shared one state could cast contradictory votes as the
+ * same node. */
+static int state_take(struct supervisor *s)
+{
+        int fd = state_lock(s->options.state_dir);
+
+        warn_of_others(s->options.state_dir);
+        if (fd == -EWOULDBLOCK) {
+                log_error("%s: another havend is already using this state directory; stop that havend, or "
+                          "specify another directory with --state-dir",
+                          s->options.state_dir);
+                return fd;
+        }
+        /* A missing or unreadable directory is reported when the state is read. */
+        s->state_lock = fd < 0 ? -1 : fd;
+        return 0;
+}
+
+int supervisor_setup(struct supervisor *s)
+{
+        int error = path_program("haven-core", s->core_program);
+
+        if (error) {
+                log_error("cannot run %s: %s; the installation of haven is incomplete; reinstall haven",
+                          s->core_program, strerror(-error));
+                return HAVEND_EXIT_FAILURE;
+        }
+        int status = lock_take(s);
+        if (status)
+                return status;
+        error = state_take(s);
+        if (!error)
+                error = descriptors(s);
+        status = error ? 0 : detach_resume(s);
+        if (status) {
+                lock_drop(s);
+                return status;
+        }
+        bool resumed = s->ledger != NULL;
+        if (!error && !resumed)
+                error = ledger_create(boot_next(s->options.state_dir), &s->ledger, &s->ledger_fd);
+        if (error) {
+                log_error("havend cannot start, because its initialization failed: %s", strerror(-error));
+                lock_drop(s);
+                return HAVEND_EXIT_FAILURE;
+        }
+        s->ledger->watch_fd = s->watch;
+        if (!resumed)
+                cgroup_setup(s);
+        privileges_take(s);
+        return 0;
+}

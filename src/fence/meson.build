@@ -1,3 +1,0 @@
-fence_lib = static_library('fence', 'agent.c', 'fencer.c', 'known.c', 'legacy.c', 'metadata.c', 'prober.c', 'unfencer.c', include_directories: inc,
-                           dependencies: [base, config, disk_format, child, problem, uv])
-fence = declare_dependency(link_with: fence_lib, include_directories: inc, dependencies: [base, config, disk_format, child, problem, uv])

@@ -1,9 +1,0 @@
-/* Ensures that a replica creates a symbolic link after the files that it points to, even if those were
- * changed later (M15). */
-#pragma once
-
-#include "mirror/manifest.h"
-
-/* Reorders each wanted link to come after the wanted files at or below its target. `root` is the path of the
- * tree. Must be called in a transaction. */
-void link_order(struct manifest *m, const char *root);

@@ -1,9 +1,0 @@
-/* Lets a scan read a file only once, however many hard links it has (M5). */
-#pragma once
-
-#include "mirror/content.h"
-
-/* Works like content_of(), but takes the content hash from another name of the file if possible, and sets
- * `i->shared`. */
-enum content_read links_read_file(struct look *l, int fd, const char *dir, const char *name,
-                                  const struct stat *st, struct item *i, int64_t *ret_ctime);

@@ -1,0 +1,336 @@
+/* The haven-alert helper program. It delivers one message by mail, to a webhook or to the system log, and
+ * exits.
+ *
+ * haven-core starts this program for each message and passes the message as JSON on standard input. The
+ * program first reads the files that may require root (a password, CA certificates). It then drops all
+ * privileges, and only afterwards contacts a server.
+ *
+ * The exit status is 0 if the message was delivered, 3 if the recipient rejected this message permanently,
+ * and any other value if a later attempt may succeed. The first line on standard output gives the reason for
+ * a failure. With status 0, that line is a warning, and any further lines list the mail addresses that should
+ * be retried later.
+ *
+ * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
+#include "monitor/alert/helper_internal.h"
+#include "monitor/alert/system_log.h"
+#include "base/child/sandbox.h"
+
+#include "base/compat/curl_compat.h"
+#include "base/file.h"
+#include "base/json.h"
+#include "base/system/privilege.h"
+#include "base/redact.h"
+#include "base/secret.h"
+#include "base/text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <jansson.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <syslog.h>
+#include <time.h>
+#include <unistd.h>
+
+#define MESSAGE_MAX (1024 * 1024)
+#define CA_MAX      (512 * 1024)
+#define ANSWER_MAX  (64 * 1024) /* Maximum size of a webhook's response body. */
+#define WORDS_MAX   200         /* Bytes of the response that are kept for the error message. */
+
+const char *text_of(const struct message *m, const char *key)
+{
+        return json_get_string(m->json, key);
+}
+
+int fail(const char *what, const char *why)
+{
+        printf("%s: %s\n", what, why);
+        return TELL_LATER;
+}
+
+const char *origin_of(const char *url, char text[static ORIGIN_TEXT])
+{
+        const char *host = strstr(url, "://");
+        size_t n = host ? strcspn(host + 3, "/?#") : 0;
+        const char *at = host ? memrchr(host + 3, '@', n) : NULL;
+
+        if (host == NULL)
+                return strcpy(text, "the configured URL");
+        host += 3;
+        text_format(text, ORIGIN_TEXT, "%.*s%.*s", (int)(host - url), url,
+                    (int)(at ? host + n - at - 1 : (long)n), at ? at + 1 : host);
+        return text;
+}
+
+/* --- Files that are read before privileges are dropped --- */
+
+static bool read_secret(struct message *m)
+{
+        const char *path = text_of(m, "secret_file");
+        ssize_t n;
+
+        if (path[0] == '\0')
+                return true;
+        n = file_read(path, m->secret, SECRET_MAX);
+        if (n < 0) {
+                fail(path, strerror((int)-n));
+                return false;
+        }
+        const char *wrong = secret_line(m->secret, (size_t)n, sizeof(m->secret));
+        if (wrong)
+                fail(path, wrong);
+        else
+                redact_add(m->secret, strlen(m->secret));
+        return !wrong;
+}
+
+static bool read_ca(struct message *m)
+{
+        const char *path = text_of(m, "ca");
+        ssize_t n;
+
+        if (path[0] == '\0')
+                return true;
+        m->ca = malloc(CA_MAX);
+        n = m->ca ? file_read(path, m->ca, CA_MAX) : -ENOMEM;
+        if (n < 0) {
+                fail(path, strerror((int)-n));
+                return false;
+        }
+        m->ca_size = (size_t)n;
+        return true;
+}
+
+static bool read_message(struct message *m)
+{
+        char *text = malloc(MESSAGE_MAX);
+        json_error_t error;
+        size_t n = text ? fread(text, 1, MESSAGE_MAX, stdin) : 0;
+
+        m->json = text ? json_loadb(text, n, 0, &error) : NULL;
+        free(text);
+        if (!json_is_object(m->json)) {
+                fail("message",
+                     "the input is not a JSON object; haven-alert is an internal helper of havend; do not run it directly");
+                return false;
+        }
+        m->probe = json_is_object(json_object_get(m->json, "probe"));
+        if (m->probe) {
+                json_t *outer = m->json;
+                m->json = json_incref(json_object_get(outer, "probe"));
+                json_decref(outer);
+        }
+        m->deadline = instant_add(instant_now(),
+                                  span_ms(json_integer_value(json_object_get(m->json, "timeout_ms"))));
+        return true;
+}
+
+/* --- libcurl --- */
+
+static void prepare(struct message *m)
+{
+        struct curl_blob ca = {.data = m->ca, .len = m->ca_size, .flags = CURL_BLOB_COPY};
+
+        m->curl = curl_easy_init();
+        if (!m->curl)
+                return;
+        curl_easy_setopt(m->curl, CURLOPT_ERRORBUFFER, m->error);
+        curl_easy_setopt(m->curl, CURLOPT_NOSIGNAL, 1L);
+        curl_easy_setopt(m->curl, CURLOPT_CONNECT_ONLY, m->probe ? 1L : 0L);
+        curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS,
+                         (long)json_integer_value(json_object_get(m->json, "timeout_ms")));
+        if (m->ca)
+                curl_trust_certificates(m->curl, &ca);
+}
+
+/* --- Webhooks --- */
+
+struct answer {
+        size_t n;
+        char words[WORDS_MAX]; /* The beginning of the response body. */
+};
+
+static size_t take_answer(char *bytes, size_t size, size_t count, void *user)
+{
+        struct answer *a = user;
+        size_t n = size * count, used = strlen(a->words);
+
+        text_format(a->words + used, sizeof(a->words) - used, "%.*s", (int)(n < WORDS_MAX ? n : WORDS_MAX),
+                    bytes);
+        a->n += n;
+        return a->n > ANSWER_MAX ? 0 : n;
+}
+
+/* Returns true if the HTTP status means that the server will never accept this particular message. That is
+ * the case for all 4xx statuses except those in `others`. The exceptions mean that the server currently
+ * accepts no message at all, for example because of a missing permission, a wrong URL or a rate limit, so a
+ * retry may succeed. */
+static bool is_final(long status)
+{
+        static const short others[] = {401, 402, 403, 404, 405, 407, 408, 421, 423, 425, 429};
+
+        for (size_t i = 0; i < COUNT(others); i++)
+                if (status == others[i])
+                        return false;
+        return status >= 400 && status <= 499;
+}
+
+static int call_webhook(struct message *m)
+{
+        struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+        char *body = json_dumps(json_object_get(m->json, "message"), JSON_COMPACT);
+        char bearer[SECRET_MAX + 64], origin[ORIGIN_TEXT];
+        struct answer answer = {0};
+        const json_t *header;
+        size_t i;
+        long status = 0;
+
+        json_array_foreach(json_object_get(m->json, "header"), i, header)
+        {
+                /* Ignore a configured Content-Length header, because it would truncate the message. */
+                if (strncasecmp(json_string_value(header), "Content-Length:", 15) != 0)
+                        headers = curl_slist_append(headers, json_string_value(header));
+        }
+        if (m->secret[0]) {
+                snprintf(bearer, sizeof(bearer), "Authorization: Bearer %s", m->secret);
+                headers = curl_slist_append(headers, bearer);
+        }
+        curl_easy_setopt(m->curl, CURLOPT_URL, text_of(m, "url"));
+        if (text_of(m, "proxy")[0])
+                curl_easy_setopt(m->curl, CURLOPT_PROXY, text_of(m, "proxy"));
+        curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(m->curl, CURLOPT_HTTPHEADER, headers);
+        curl_easy_setopt(m->curl, CURLOPT_POSTFIELDS, body);
+        curl_easy_setopt(m->curl, CURLOPT_WRITEFUNCTION, take_answer);
+        curl_easy_setopt(m->curl, CURLOPT_WRITEDATA, &answer);
+        curl_easy_setopt(m->curl, CURLOPT_USERAGENT, "haven");
+        CURLcode r = curl_easy_perform(m->curl);
+        curl_easy_getinfo(m->curl, CURLINFO_RESPONSE_CODE, &status);
+        curl_slist_free_all(headers);
+        free(body);
+        if (m->probe ? r == CURLE_OK : status >= 200 && status <= 299)
+                /* A 2xx status means that the message was delivered, even if libcurl aborted the transfer
+                 * because the response body was too long. */
+                return EXIT_SUCCESS;
+        origin_of(text_of(m, "url"), origin);
+        if (m->probe || status == 0)
+                return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
+        /* The error message quotes the response body, unless the body looks like an HTML page. */
+        bool words = answer.words[0] != '\0' && answer.words[0] != '<';
+        printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
+               words ? text_clean(redact(answer.words)) : "");
+        return is_final(status) ? TELL_REFUSED : TELL_LATER;
+}
+
+/* --- System log --- */
+
+static int log_one(const struct message *m, const json_t *one)
+{
+        const char *alert = json_get_string(one, "alert");
+        bool good = strcmp(alert, "up") == 0 || strcmp(alert, "moved") == 0 ||
+                    strcmp(alert, "acknowledged") == 0 || strcmp(alert, "resolved") == 0;
+        const char *fields[] = {"HAVEN_CLUSTER",
+                                text_of(m, "cluster"),
+                                "HAVEN_ALERT",
+                                alert,
+                                "HAVEN_EVENT",
+                                json_get_string(one, "event"),
+                                "HAVEN_SUBJECT",
+                                json_get_string(one, "subject"),
+                                "HAVEN_TEXT",
+                                json_get_string(one, "text"),
+                                "HAVEN_NODE",
+                                json_get_string(one, "node"),
+                                "HAVEN_TIME",
+                                json_get_string(one, "time"),
+                                "HAVEN_ID",
+                                text_of(m, "id"),
+                                NULL};
+        char text[1024];
+
+        text_format(text, sizeof(text), "%s: %s %s: %s", text_of(m, "cluster"), alert,
+                    json_get_string(one, "subject"), json_get_string(one, "text"));
+        return system_log("haven-alert", good ? LOG_NOTICE : LOG_ALERT, text, fields);
+}
+
+static int write_log(const struct message *m)
+{
+        const json_t *list = json_object_get(json_object_get(m->json, "message"), "alerts"), *one;
+        int error = m->probe ? system_log_probe() : 0;
+        size_t i;
+
+        if (error != 0)
+                return fail("system log", strerror(-error));
+        json_array_foreach(list, i, one)
+        {
+                int r = log_one(m, one);
+                if (r != 0)
+                        return fail("system log", strerror(-r));
+        }
+        return EXIT_SUCCESS;
+}
+
+/* --- Alert programs --- */
+
+/* Returns the reason why the file cannot be executed, or NULL if it can. */
+static const char *why_not_executable(const char *path)
+{
+        struct stat st;
+
+        if (stat(path, &st) == -1 || access(path, X_OK) == -1)
+                return strerror(errno);
+        return S_ISREG(st.st_mode) ? NULL : "not a regular file";
+}
+
+static int probe_program(const char *path)
+{
+        char head[256] = "", what[PATH_MAX + sizeof(head)];
+        const char *why = why_not_executable(path);
+
+        if (why)
+                return fail(path, why);
+        FILE *file = fopen(path, "re");
+        bool script = file && fgets(head, sizeof(head), file) && strncmp(head, "#!", 2) == 0;
+        if (file)
+                fclose(file);
+        if (!script)
+                return EXIT_SUCCESS;
+        char *interpreter = head + 2 + strspn(head + 2, " \t");
+        interpreter[strcspn(interpreter, " \t\n")] = '\0';
+        why = why_not_executable(interpreter);
+        text_format(what, sizeof(what), "%s: interpreter '%s'", path, interpreter);
+        return why ? fail(text_clean(what), why) : EXIT_SUCCESS;
+}
+
+int main(void)
+{
+        static struct message m;
+        int r;
+
+        if (!read_message(&m) || !read_secret(&m) || !read_ca(&m))
+                return TELL_LATER;
+        /* Check that the user's alert program is executable before dropping privileges, because the real
+         * delivery runs that program with the privileges of havend. */
+        if (m.probe && text_of(&m, "program")[0])
+                return probe_program(text_of(&m, "program"));
+        r = sandbox_enter();
+        if (r != 0) {
+                char cause[PRIVILEGE_TEXT];
+
+                return fail("haven-alert cannot switch to an unprivileged user",
+                            privilege_explain_user_switch(r, cause));
+        }
+        if (strcmp(text_of(&m, "kind"), "journal") == 0)
+                return write_log(&m);
+        curl_global_init(CURL_GLOBAL_DEFAULT);
+        prepare(&m);
+        if (!m.curl)
+                return fail("libcurl", "initialization failed");
+        r = strcmp(text_of(&m, "kind"), "mail") == 0 ? send_mail(&m) : call_webhook(&m);
+        curl_easy_cleanup(m.curl);
+        return r;
+}

@@ -1,0 +1,14 @@
+/* Formats notifications as JSON for the webhooks of chat services such as Slack, Teams and Discord. These
+ * functions have no side effects.
+ *
+ * The text of a notification is quoted, so that the chat service neither turns any of it into a link nor
+ * treats it as a mention of a user. */
+#pragma once
+
+#include "monitor/alert/notification.h"
+
+/* Returns the number of notifications that always fit into one message. `style` must not be WEBHOOK_HAVEN. */
+size_t chat_most(enum webhook_style style);
+/* Returns the request body for `count` notifications (at least one). The caller owns the returned
+ * reference. */
+json_t *chat_json(enum webhook_style style, const char *cluster, const struct notice *n, size_t count);

@@ -1,0 +1,121 @@
+/* The part of haven-alert that checks whether a mail server accepts the sender and the recipients. The DATA
+ * command is never sent. */
+#include "monitor/alert/mail_format.h"
+#include "monitor/alert/helper_internal.h"
+
+#include "base/instant.h"
+#include "base/text.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REPLY_MAX 200
+
+struct session {
+        CURL *curl;
+        curl_socket_t fd;
+        instant deadline;
+        char reply[REPLY_MAX]; /* The first line of the latest reply, or why there is no reply. */
+};
+
+/* Decides whether to repeat a send or receive call that transferred nothing and returned `r`. If the call
+ * would have blocked, waits until the socket is ready and returns true. On an error or a timeout, stores the
+ * reason in `s->reply` and returns false. */
+static bool can_retry(struct session *s, CURLcode r, short events)
+{
+        struct pollfd p = {.fd = s->fd, .events = events};
+
+        if (r == CURLE_AGAIN && poll(&p, 1, (int)span_to_ms(span_between(instant_now(), s->deadline))) == 1)
+                return true;
+        text_copy(s->reply, sizeof(s->reply),
+                  r == CURLE_AGAIN ? "the server did not reply in time"
+                  : r == CURLE_OK  ? "the server closed the connection"
+                                   : curl_easy_strerror(r));
+        return false;
+}
+
+static bool send_line(struct session *s, const char *line)
+{
+        for (size_t left = strlen(line); left > 0;) {
+                size_t n = 0;
+                CURLcode r = curl_easy_send(s->curl, line, left, &n);
+
+                if (n == 0 && !can_retry(s, r, POLLOUT))
+                        return false;
+                line += n;
+                left -= n;
+        }
+        return true;
+}
+
+/* Reads one line of a reply. The end of an overlong line is discarded. */
+static bool read_line(struct session *s, char line[static REPLY_MAX])
+{
+        size_t used = 0;
+
+        for (char c = 0; c != '\n';) {
+                size_t n = 0;
+                CURLcode r = instant_reached(instant_now(), s->deadline) ? CURLE_OPERATION_TIMEDOUT
+                                                                         : curl_easy_recv(s->curl, &c, 1, &n);
+
+                if (n == 0 && !can_retry(s, r, POLLIN))
+                        return false;
+                if (n == 1 && c != '\r' && c != '\n' && used < REPLY_MAX - 1)
+                        line[used++] = c;
+        }
+        line[used] = '\0';
+        return true;
+}
+
+/* Sends an SMTP command and returns true if the server accepts it. */
+static bool command(struct session *s, const char *verb, const char *argument)
+{
+        char request[ENVELOPE_TEXT + 16], line[REPLY_MAX];
+
+        text_format(request, sizeof(request), "%s%s\r\n", verb, argument);
+        if (!send_line(s, request) || !read_line(s, line))
+                return false;
+        text_copy(s->reply, sizeof(s->reply), text_clean(line));
+        while (strlen(line) > 3 && line[3] == '-')
+                if (!read_line(s, line))
+                        return false;
+        return line[0] == '2';
+}
+
+/* Returns true if `text` contains only ASCII characters. The probe skips all other addresses, because they
+ * depend on SMTP extensions that libcurl negotiates only when it really sends a mail. */
+static bool is_ascii(const char *text)
+{
+        for (; *text != '\0'; text++)
+                if ((unsigned char)*text > 127)
+                        return false;
+        return true;
+}
+
+static bool check_envelope(struct session *s, const char *from, const json_t *to,
+                           char address[static ENVELOPE_TEXT])
+{
+        if (!is_ascii(mail_envelope(from, address)))
+                return true;
+        if (!command(s, "MAIL FROM:", address))
+                return false;
+        for (size_t i = 0; i < json_array_size(to); i++)
+                if (is_ascii(mail_envelope(json_string_value(json_array_get(to, i)), address)) &&
+                    !command(s, "RCPT TO:", address))
+                        return false;
+        return true;
+}
+
+int probe_envelope(const struct message *m, const char *from)
+{
+        struct session s = {.curl = m->curl, .fd = CURL_SOCKET_BAD, .deadline = m->deadline};
+        char address[ENVELOPE_TEXT], origin[ORIGIN_TEXT], why[ENVELOPE_TEXT + REPLY_MAX + 8];
+
+        curl_easy_getinfo(m->curl, CURLINFO_ACTIVESOCKET, &s.fd);
+        bool accepted = check_envelope(&s, from, json_object_get(m->json, "to"), address);
+        text_format(why, sizeof(why), "%s: %s", address, s.reply);
+        (void)command(&s, "RSET", "");
+        (void)command(&s, "QUIT", "");
+        return accepted ? EXIT_SUCCESS : fail(origin_of(text_of(m, "server"), origin), why);
+}

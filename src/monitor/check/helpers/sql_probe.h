@@ -1,0 +1,51 @@
+/* Code that haven-look-postgresql and haven-look-mysql share. Each of these helper programs performs one
+ * probe of one database server, and exits.
+ *
+ * They are separate programs because the client libraries do things that would endanger the other checks in
+ * haven-checker. The libraries derive a key with as many rounds as the server requests (SCRAM, RFC 5802),
+ * load any plugin that the server names, and read files. haven-checker abandons a helper at its timeout like
+ * any other command, and the helper's memory is limited.
+ *
+ * A helper receives its settings, including the password, through a socket on standard input. Arguments would
+ * be visible to all users, and the environment to all processes of the same user, which other daemons and
+ * plugins share. The helper first makes its memory unreadable to other processes, prints "ready", and only
+ * then reads the settings. It prints "connected" on a separate line once it is connected, and then the result
+ * on one line. Its exit status is LOOK_STATUS plus an `enum reason`. */
+#pragma once
+
+#include "monitor/check/reason.h"
+
+#include <poll.h>
+#include <stdbool.h>
+
+/* Added to the reason code to form the exit status. The offset keeps the result apart from the exit statuses
+ * of shells, sanitizers and a failed exec. */
+#define LOOK_STATUS    64
+#define LOOK_READY     "ready\n"
+#define LOOK_CONNECTED "connected\n"
+
+struct sql_look {
+        const char *address, *port;
+        const char *source;                     /* Source address, or NULL to let the kernel choose. */
+        const char *user, *password, *database; /* NULL if not configured. */
+        bool tls;
+        const char *verify; /* The name or address that the certificate must match, or NULL to accept any. */
+        const char *ca;     /* File of trusted CA certificates, or NULL for the system's trust store. */
+        const char *query;
+        const char *expect; /* Regular expression for the result, or NULL to accept any. */
+};
+
+/* Receives the settings, reads the password file and sets the memory limit. Exits on failure. */
+struct sql_look sql_look_begin(void);
+/* Reports that the connection is established. Call this once, as early as possible. */
+void sql_look_connected(void);
+/* Waits until the socket is ready for `events` (POLLIN, POLLOUT), for at most `timeout_ms` (-1 for no limit).
+ * Returns the events that occurred, or 0 on timeout. */
+short sql_look_wait(int fd, short events, int timeout_ms);
+
+/* Prints the result and exits with the status for `reason`. */
+_Noreturn void sql_look_end(enum reason reason, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+/* Evaluates the query result and exits. `value` is the first column of the first row, or NULL if there are no
+ * rows. */
+_Noreturn void sql_look_answer(const struct sql_look *l, const char *value);

@@ -1,0 +1,352 @@
+/* Sends the ICMP echo requests of the ping arbiter and matches the replies. Runs in haven-core's event
+ * loop. */
+#include "monitor/check/pinger.h"
+
+#include "base/handle.h"
+#include "base/poll.h"
+#include "base/net/vrf.h"
+#include "monitor/check/icmp_socket.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/icmp.h>
+#include <netinet/icmp6.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Requests per target and query. There are several so that one lost packet does not cost the node the
+ * arbiter's vote. */
+#define TRIES 3
+/* Packets read per event loop iteration. The limit protects the loop, because a raw socket receives every
+ * echo reply that reaches the machine. */
+#define PACKETS_IN_A_TURN 64
+#define COOKIE_SIZE       16
+#define PACKET_SIZE       128
+
+/* ICMP and ICMPv6 echo have the same layout; the kernel fills in the ICMPv6 checksum. */
+struct echo {
+        uint8_t type;
+        uint8_t code;
+        uint16_t checksum;
+        uint16_t id;
+        uint16_t sequence;
+        uint8_t cookie[COOKIE_SIZE];
+};
+_Static_assert(sizeof(struct echo) == 8 + COOKIE_SIZE, "as it is on the wire");
+
+struct ask {
+        struct pinger *pinger; /* NULL once the query has ended and is being closed. */
+        struct ask *next;
+        struct ip target[PING_TARGETS_MAX];
+        size_t count;
+        ping_fn *on_answer;
+        void *user;
+        uint16_t id;
+        uint8_t cookie[COOKIE_SIZE];
+        int tries;
+        instant sent_at[TRIES]; /* Indexed by sequence number. */
+        span between;
+        instant end;
+        uv_timer_t timer;
+};
+
+/* The socket of one address family. It is open while a pending query uses that family. */
+struct door {
+        uv_poll_t poll;
+        struct pinger *pinger;
+        int fd;
+        int family;
+        bool raw; /* IPv4 packets arrive with their IP header. */
+};
+
+struct pinger {
+        uv_loop_t *loop;
+        struct ask *asks;
+        size_t ask_count;
+        struct ip own;
+        struct door *v4, *v6; /* NULL: closed */
+};
+
+static struct door **door_of(struct pinger *p, int family)
+{
+        return family == AF_INET6 ? &p->v6 : &p->v4;
+}
+
+static void door_close(struct door **door)
+{
+        if (*door == NULL)
+                return;
+        uv_poll_stop(&(*door)->poll);
+        close((*door)->fd);
+        uv_close((uv_handle_t *)&(*door)->poll, loop_free_data);
+        *door = NULL;
+}
+
+static bool family_in_use(const struct pinger *p, int family)
+{
+        for (const struct ask *ask = p->asks; ask != NULL; ask = ask->next)
+                for (size_t i = 0; i < ask->count; i++)
+                        if (ask->target[i].family == family)
+                                return true;
+        return false;
+}
+
+static void close_idle_doors(struct pinger *p)
+{
+        if (!family_in_use(p, AF_INET))
+                door_close(&p->v4);
+        if (!family_in_use(p, AF_INET6))
+                door_close(&p->v6);
+}
+
+static void ask_end(struct ask *ask)
+{
+        struct pinger *p = ask->pinger;
+        struct ask **at = &p->asks;
+
+        while (*at != ask)
+                at = &(*at)->next;
+        *at = ask->next;
+        p->ask_count--;
+        ask->pinger = NULL;
+        uv_close((uv_handle_t *)&ask->timer, loop_free_data);
+        close_idle_doors(p);
+}
+
+static void ask_answered(struct ask *ask, const struct ping_answer *answer)
+{
+        ping_fn *on_answer = ask->on_answer;
+        void *user = ask->user;
+
+        ask_end(ask);
+        on_answer(user, answer);
+}
+
+static void ask_send(struct ask *ask)
+{
+        int n = ask->tries++;
+        instant now = instant_now();
+
+        ask->sent_at[n] = now;
+        for (size_t i = 0; i < ask->count; i++) {
+                const struct ip *ip = &ask->target[i];
+                const struct door *door = *door_of(ask->pinger, ip->family);
+                struct echo echo = {.type = ip->family == AF_INET6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
+                                    .id = ask->id,
+                                    .sequence = htons((uint16_t)n)};
+
+                if (door == NULL)
+                        continue;
+                memcpy(echo.cookie, ask->cookie, COOKIE_SIZE);
+                if (ip->family == AF_INET)
+                        echo.checksum = icmp_checksum(&echo, sizeof(echo));
+                /* Ignore a send error, such as a missing route. The target then simply does not reply, and
+                 * the next attempt may succeed. */
+                (void)vrf_send(door->fd, vrf_toward(ip, &ask->pinger->own), ip, &echo, sizeof(echo));
+        }
+}
+
+static void on_ask_timer(uv_timer_t *timer)
+{
+        struct ask *ask = timer->data;
+        struct ping_answer none = {.any = false, .which = -1};
+        instant now = instant_now();
+        span left = span_between(now, ask->end);
+
+        if (left.us <= 0) {
+                ask_answered(ask, &none);
+                return;
+        }
+        if (ask->tries < TRIES)
+                ask_send(ask);
+        if (ask->tries < TRIES)
+                left = span_min(left, ask->between);
+        uv_timer_start(timer, on_ask_timer, (uint64_t)span_to_ms(left), 0);
+}
+
+/* Returns the index of the target that sent the reply, or -1 if the reply does not belong to this query. */
+static int ask_match(const struct ask *ask, const struct echo *echo, const struct ip *from, bool raw)
+{
+        if (memcmp(echo->cookie, ask->cookie, COOKIE_SIZE) != 0 || ntohs(echo->sequence) >= ask->tries)
+                return -1;
+        if (raw && echo->id != ask->id) /* With a datagram socket, the kernel chooses the ID. */
+                return -1;
+        for (size_t i = 0; i < ask->count; i++)
+                if (ip_equal(&ask->target[i], from))
+                        return (int)i;
+        return -1;
+}
+
+static void take_echo(struct pinger *p, const struct echo *echo, const struct ip *from, bool raw)
+{
+        for (struct ask *ask = p->asks; ask != NULL; ask = ask->next) {
+                int which = ask_match(ask, echo, from, raw);
+                struct ping_answer answer = {.any = true, .which = which};
+
+                if (which == -1)
+                        continue;
+                answer.sent_at = ask->sent_at[ntohs(echo->sequence)];
+                answer.rtt = span_between(answer.sent_at, instant_now());
+                ask_answered(ask, &answer);
+                return;
+        }
+}
+
+/* Extracts the echo reply from a packet. Returns false if the packet is not one. */
+static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, struct echo *ret_echo)
+{
+        size_t skip = 0;
+        uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
+
+        if (door->raw && door->family == AF_INET)
+                /* IPv4 header length in 32-bit words (RFC 791). */
+                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
+        if (n < skip + sizeof(*ret_echo))
+                return false;
+        memcpy(ret_echo, bytes + skip, sizeof(*ret_echo));
+        return ret_echo->type == wanted && ret_echo->code == 0;
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+        struct door *door = poll->data; /* Stays valid during this call, even if it is closed. */
+        struct pinger *p = door->pinger;
+        uint8_t bytes[PACKET_SIZE];
+        struct sockaddr_storage from;
+        struct echo echo;
+        struct ip ip;
+
+        poll_go_on(poll, status, UV_READABLE, on_readable);
+        for (int i = 0; i < PACKETS_IN_A_TURN && *door_of(p, door->family) == door; i++) {
+                socklen_t size = sizeof(from);
+                ssize_t n = recvfrom(door->fd, bytes, sizeof(bytes), MSG_DONTWAIT, (struct sockaddr *)&from,
+                                     &size);
+
+                if (n == -1) {
+                        if (errno == EAGAIN)
+                                return;
+                        continue; /* A pending ICMP error, which the call has cleared. */
+                }
+                ip_from_sockaddr((struct sockaddr *)&from, &ip);
+                if (find_echo(door, bytes, (size_t)n, &echo))
+                        take_echo(p, &echo, &ip, door->raw);
+        }
+}
+
+static int door_open(struct pinger *p, int family)
+{
+        struct door **place = door_of(p, family);
+        struct door *door;
+        int r;
+
+        if (*place != NULL)
+                return 0;
+        door = calloc(1, sizeof(*door));
+        if (door == NULL)
+                return -ENOMEM;
+        door->pinger = p;
+        door->family = family;
+        door->fd = icmp_socket_open(family);
+        if (door->fd < 0) {
+                r = door->fd;
+                free(door);
+                return r;
+        }
+        door->raw = icmp_socket_is_raw(door->fd);
+        r = uv_poll_init(p->loop, &door->poll, door->fd);
+        if (r != 0) {
+                close(door->fd);
+                free(door);
+                return r;
+        }
+        door->poll.data = door;
+        uv_poll_start(&door->poll, UV_READABLE, on_readable);
+        *place = door;
+        return 0;
+}
+
+/* Opens the sockets. One usable address family is enough; the targets in the other family count as not
+ * replying. */
+static int open_doors(struct pinger *p, const struct ip *targets, size_t n)
+{
+        bool any = false;
+        int r = 0;
+
+        for (size_t i = 0; i < n; i++) {
+                r = door_open(p, targets[i].family);
+                any |= r == 0;
+        }
+        return any ? 0 : r;
+}
+
+void pinger_set_own_address(struct pinger *p, const struct ip *own)
+{
+        p->own = own ? *own : (struct ip){0};
+}
+
+int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,
+               void *user)
+{
+        struct ask *ask;
+        int r;
+
+        if (n == 0 || n > PING_TARGETS_MAX)
+                return -EINVAL;
+        if (p->ask_count == PING_ASKS_MAX)
+                return -EBUSY;
+        ask = calloc(1, sizeof(*ask));
+        if (ask == NULL)
+                return -ENOMEM;
+        /* getrandom() fails only early in boot, before the kernel has enough entropy. Without a random
+         * cookie, a reply could be forged, so no request is sent. */
+        if (getrandom(ask->cookie, COOKIE_SIZE, GRND_NONBLOCK) != COOKIE_SIZE ||
+            getrandom(&ask->id, sizeof(ask->id), GRND_NONBLOCK) != sizeof(ask->id)) {
+                free(ask);
+                return -EAGAIN;
+        }
+        r = open_doors(p, targets, n);
+        if (r != 0) {
+                free(ask);
+                return r;
+        }
+        memcpy(ask->target, targets, n * sizeof(*targets));
+        ask->count = n;
+        ask->pinger = p;
+        ask->on_answer = on_answer;
+        ask->user = user;
+        ask->end = instant_add(instant_now(), timeout);
+        ask->between = (span){timeout.us / TRIES};
+        uv_timer_init(p->loop, &ask->timer);
+        ask->timer.data = ask;
+        ask->next = p->asks;
+        p->asks = ask;
+        p->ask_count++;
+        ask_send(ask);
+        uv_timer_start(&ask->timer, on_ask_timer, (uint64_t)span_to_ms(ask->between), 0);
+        return 0;
+}
+
+int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger)
+{
+        struct pinger *p = calloc(1, sizeof(*p));
+
+        if (p == NULL)
+                return -ENOMEM;
+        p->loop = loop;
+        *ret_pinger = p;
+        return 0;
+}
+
+void pinger_free(struct pinger *p)
+{
+        if (p == NULL)
+                return;
+        while (p->asks != NULL)
+                ask_end(p->asks);
+        door_close(&p->v4);
+        door_close(&p->v6);
+        free(p);
+}

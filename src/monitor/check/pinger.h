@@ -1,0 +1,46 @@
+/* Tests whether any of a few addresses answers an ICMP echo request (RFC 792, RFC 4443). haven-core uses this
+ * for the weak arbiter `arbiter ping`.
+ *
+ * All targets are pinged at once, three times within the timeout, and the first valid reply ends the query. A
+ * reply is valid if it comes from a target and carries the query's random cookie. Late replies to an earlier
+ * query and replies to other programs are therefore ignored. Sockets are open only while a query is
+ * pending. */
+#pragma once
+
+#include "base/instant.h"
+#include "base/net/ip.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <uv.h>
+
+#define PING_TARGETS_MAX 8
+#define PING_ASKS_MAX    16 /* Maximum number of pending queries. */
+
+struct pinger;
+
+struct ping_answer {
+        bool any;        /* A target has replied. */
+        int which;       /* Index of that target, or -1. */
+        span rtt;        /* Round-trip time of the reply. */
+        instant sent_at; /* When the answered request was sent. The target was reachable after this time. */
+};
+
+typedef void ping_fn(void *user, const struct ping_answer *answer);
+
+/* Returns 0 or -ENOMEM. */
+int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger);
+/* Cancels the pending queries without calling their callbacks, and frees the pinger. Afterwards the event
+ * loop must run once more, so that libuv can close the handles. */
+void pinger_free(struct pinger *p);
+
+/* Sets this node's address, whose VRF is used for targets outside the local subnets. `own` may be NULL. */
+void pinger_set_own_address(struct pinger *p, const struct ip *own);
+
+/* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `any`
+ * false at the timeout. The callback must not free the pinger.
+ *
+ * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_ASKS_MAX queries are pending, or another
+ * negative errno such as -EPERM if no ICMP socket can be opened. On error, `on_answer` is not called. */
+int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,
+               void *user);

@@ -1,0 +1,471 @@
+/* The haven-commands process. It starts the programs that haven-checker requests, reports their exit status,
+ * and kills whatever they leave behind. */
+#include "monitor/check/runner/command_host.h"
+
+#include "base/log.h"
+#include "base/system/privilege.h"
+#include "base/text.h"
+#include "base/child/account.h"
+#include "base/child/sandbox.h"
+
+#include <errno.h>
+#include <linux/close_range.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <uv.h>
+
+#define CORE_FD   3
+#define RUNS_MAX  512  /* Concurrent commands. Further requests fail as a local problem. */
+#define GRACE_MS  1000 /* Time from SIGTERM to SIGKILL. */
+#define WORDS_MAX 256
+/* Soft limit on open files for commands. It is lowered to the usual value, because some programs try to close
+ * every descriptor up to the limit. */
+#define FILES_SOFT       1024
+#define REQUESTS_A_TURN  16
+#define ACCOUNT_SETTINGS 3 /* HOME, USER and LOGNAME */
+
+/* A command that is running, or has not exited after being killed. */
+struct run {
+        struct run *next;
+        uint64_t key;
+        pid_t pid; /* Also the ID of its session and process group. */
+        int pidfd;
+        int socket; /* The status socket, or -1. */
+        uv_poll_t exited;
+        uv_poll_t unwanted;
+        uv_timer_t grace;
+        int handles; /* Open libuv handles. The struct is freed with the last one. */
+};
+
+/* The strings of a request. Each list is NULL-terminated. */
+struct command {
+        char *user[2];
+        char *arguments[WORDS_MAX];
+        char *settings[WORDS_MAX + ACCOUNT_SETTINGS];
+};
+
+static struct {
+        uv_loop_t loop;
+        int fd;
+        bool as_users;
+        pid_t pid;
+        uv_poll_t poll;
+        uv_signal_t orphans;
+        struct run *runs;
+        size_t count;
+} host;
+
+static void tell(int socket, enum command_end end, int value)
+{
+        struct command_status status = {.end = end, .value = value};
+
+        (void)!send(socket, &status, sizeof(status), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/* --- In the child process --- */
+
+static void add_default(char **settings, const char *name, const char *value)
+{
+        size_t n = strlen(name);
+
+        for (; *settings != NULL; settings++)
+                if (strncmp(*settings, name, n) == 0)
+                        return;
+        if (asprintf(settings, "%s%s", name, value) == -1)
+                *settings = NULL;
+        else
+                settings[1] = NULL;
+}
+
+/* Switches to the configured user. The lookup happens here in the child, so that a hanging name service
+ * delays only this command. */
+static void become_user(struct command *c, const int fd[static COMMAND_FDS])
+{
+        char error[ACCOUNT_ERROR], cause[PRIVILEGE_TEXT];
+        struct named_account account;
+        bool found = account_find(c->user[0], &account, error);
+        int r = found ? account_enter(&account) : -ENOENT;
+
+        if (found && r != 0)
+                text_format(error, sizeof(error), "cannot switch to user %s: %s", c->user[0],
+                            geteuid() != 0 ? "only root can run a check as another user"
+                                           : privilege_explain_user_switch(r, cause));
+        if (r != 0) {
+                dprintf(STDERR_FILENO, "%s\n", error);
+                tell(fd[COMMAND_STATUS], COMMAND_NO_USER, 0);
+                _exit(127);
+        }
+        prctl(PR_SET_PDEATHSIG, SIGKILL); /* Changing the user has cleared this setting. */
+        if (getppid() != host.pid)
+                _exit(127);
+        add_default(c->settings, "HOME=", account.home);
+        add_default(c->settings, "USER=", account.user);
+        add_default(c->settings, "LOGNAME=", account.user);
+        tell(fd[COMMAND_STATUS], COMMAND_USER_ENTERED, 0);
+}
+
+static _Noreturn void become_command(struct command *c, const int fd[static COMMAND_FDS])
+{
+        struct rlimit files;
+        struct sigaction normal = {.sa_handler = SIG_DFL};
+        sigset_t none;
+
+        setsid();
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        for (int s = 1; s < NSIG; s++)
+                sigaction(s, &normal, NULL);
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur > FILES_SOFT) {
+                files.rlim_cur = FILES_SOFT;
+                setrlimit(RLIMIT_NOFILE, &files);
+        }
+        umask(022);
+        if (chdir("/") == -1 || close_range(3, ~0U, CLOSE_RANGE_CLOEXEC) == -1 ||
+            dup2(fd[COMMAND_INPUT], 0) == -1 || dup2(fd[COMMAND_OUTPUT], 1) == -1 ||
+            dup2(fd[COMMAND_ERRORS], 2) == -1) {
+                tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, errno);
+                _exit(127);
+        }
+        if (c->user[0] != NULL)
+                become_user(c, fd);
+        execve(c->arguments[0], c->arguments, c->settings);
+        tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, errno);
+        _exit(127);
+}
+
+/* --- Orphaned processes --- */
+
+static struct run *find_pid(pid_t pid)
+{
+        struct run *r = host.runs;
+
+        while (r != NULL && r->pid != pid)
+                r = r->next;
+        return r;
+}
+
+static void end_orphan(pid_t pid)
+{
+        if (find_pid(pid) != NULL || waitpid(pid, NULL, WNOHANG) == pid)
+                return;
+        if (find_pid(getsid(pid)) == NULL)
+                kill(pid, SIGKILL);
+}
+
+/* Reaps or kills the processes that commands have left behind. Such orphans become children of this process
+ * (PR_SET_CHILD_SUBREAPER). An orphan that is still in the session of a running command may continue. Every
+ * other orphan is killed. */
+static void end_orphans(uv_signal_t *handle, int signal)
+{
+        char path[64];
+        FILE *children;
+        int pid;
+
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)getpid(), (int)getpid());
+        children = fopen(path, "re");
+        if (children == NULL)
+                /* The kernel does not provide this file, so orphans cannot be listed. Those that remain in a
+                 * command's process group are still killed by on_exited(). */
+                return;
+        while (fscanf(children, "%d", &pid) == 1)
+                end_orphan(pid);
+        fclose(children);
+}
+
+/* --- Running a command --- */
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+        struct run *r = handle->data;
+
+        if (--r->handles > 0)
+                return;
+        close(r->pidfd);
+        if (r->socket != -1)
+                close(r->socket);
+        free(r);
+}
+
+static void run_close(struct run *r)
+{
+        struct run **at = &host.runs;
+
+        while (*at != r)
+                at = &(*at)->next;
+        *at = r->next;
+        host.count--;
+        uv_close((uv_handle_t *)&r->exited, on_handle_closed);
+        uv_close((uv_handle_t *)&r->unwanted, on_handle_closed);
+        uv_close((uv_handle_t *)&r->grace, on_handle_closed);
+}
+
+static void on_exited(uv_poll_t *handle, int status, int events)
+{
+        struct run *r = handle->data;
+        int wait_status = 0;
+
+        /* Kill what is left of the command's process group. Do this before reaping the command, because the
+         * group's ID could be reused afterwards. */
+        kill(-r->pid, SIGKILL);
+        if (waitpid(r->pid, &wait_status, WNOHANG) != r->pid)
+                return;
+        if (r->socket != -1)
+                tell(r->socket, COMMAND_ENDED, wait_status);
+        run_close(r);
+        end_orphans(NULL, 0);
+}
+
+static void on_grace_over(uv_timer_t *timer)
+{
+        struct run *r = timer->data;
+
+        kill(-r->pid, SIGKILL);
+        kill(r->pid, SIGKILL); /* The child may not have called setsid() yet. */
+}
+
+static void on_unwanted(uv_poll_t *handle, int status, int events)
+{
+        struct run *r = handle->data;
+
+        uv_poll_stop(handle);
+        if (kill(-r->pid, SIGTERM) == -1)
+                kill(r->pid, SIGTERM);
+        kill(-r->pid, SIGCONT);
+        uv_timer_start(&r->grace, on_grace_over, GRACE_MS, 0);
+}
+
+/* Starts monitoring a child. Takes ownership of `socket` if it returns 0. */
+static int run_watch(pid_t pid, uint64_t key, int socket)
+{
+        struct run *r = calloc(1, sizeof(*r));
+
+        if (r == NULL)
+                return -ENOMEM;
+        r->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+        if (r->pidfd == -1 || uv_poll_init(&host.loop, &r->exited, r->pidfd) != 0) {
+                if (r->pidfd != -1)
+                        close(r->pidfd);
+                free(r);
+                return -EMFILE;
+        }
+        uv_poll_init(&host.loop, &r->unwanted, socket);
+        uv_timer_init(&host.loop, &r->grace);
+        r->handles = 3;
+        r->exited.data = r->unwanted.data = r->grace.data = r;
+        r->key = key;
+        r->pid = pid;
+        r->socket = socket;
+        r->next = host.runs;
+        host.runs = r;
+        host.count++;
+        uv_poll_start(&r->exited, UV_READABLE, on_exited);
+        uv_poll_start(&r->unwanted, UV_READABLE, on_unwanted);
+        return 0;
+}
+
+static bool is_there(uint64_t key)
+{
+        for (struct run *r = host.runs; r != NULL; r = r->next)
+                if (r->key == key)
+                        return true;
+        return false;
+}
+
+/* Starts a command. Takes ownership of the status socket, but not of the other descriptors. */
+static void run_start(uint64_t key, struct command *c, const int fd[static COMMAND_FDS])
+{
+        int socket = fd[COMMAND_STATUS];
+        pid_t pid = -1;
+        int error = 0;
+
+        if (is_there(key)) {
+                tell(socket, COMMAND_STILL_THERE, 0);
+                close(socket);
+                return;
+        }
+        if (host.count >= RUNS_MAX)
+                error = EAGAIN;
+        if (error == 0) {
+                pid = fork();
+                error = pid == -1 ? errno : 0;
+        }
+        if (pid == 0)
+                become_command(c, fd);
+        if (error == 0)
+                error = -run_watch(pid, key, socket);
+        if (error == 0)
+                return;
+        if (pid > 0) {
+                kill(pid, SIGKILL);
+                waitpid(pid, NULL, 0);
+        }
+        tell(socket, COMMAND_NOT_RUN, error);
+        close(socket);
+}
+
+/* --- Requests --- */
+
+/* Splits `count` strings into the NULL-terminated `list`. Returns the position after them, or NULL if they
+ * are truncated. */
+static char *take_texts(char *at, const char *end, size_t count, char **list)
+{
+        for (size_t i = 0; i < count; i++) {
+                char *stop = memchr(at, '\0', (size_t)(end - at));
+                if (stop == NULL)
+                        return NULL;
+                list[i] = at;
+                at = stop + 1;
+        }
+        list[count] = NULL;
+        return at;
+}
+
+static bool serve(char *bytes, size_t n, const int fd[static COMMAND_FDS])
+{
+        struct command c;
+        struct command_request request;
+
+        if (n < sizeof(request))
+                return false;
+        memcpy(&request, bytes, sizeof(request));
+        if (request.arguments == 0 || request.arguments >= WORDS_MAX || request.settings >= WORDS_MAX ||
+            request.users != host.as_users)
+                return false;
+        char *at = take_texts(bytes + sizeof(request), bytes + n, request.users, c.user);
+        if (at != NULL)
+                at = take_texts(at, bytes + n, request.arguments, c.arguments);
+        if (at != NULL)
+                at = take_texts(at, bytes + n, request.settings, c.settings);
+        if (at == NULL)
+                return false;
+        run_start(request.key, &c, fd);
+        return true;
+}
+
+/* Closes the descriptors of a request that arrived with only some of them. */
+static void close_received(const struct cmsghdr *c)
+{
+        int fd[COMMAND_FDS];
+        size_t n = c == NULL || c->cmsg_type != SCM_RIGHTS ? 0 : (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
+
+        if (n > COMMAND_FDS)
+                n = COMMAND_FDS;
+        if (n > 0)
+                memcpy(fd, CMSG_DATA(c), n * sizeof(int));
+        for (size_t i = 0; i < n; i++)
+                close(fd[i]);
+}
+
+/* Handles one request. Returns false if none is waiting. On EOF from haven-checker, kills all commands and
+ * stops the event loop. */
+static bool receive_request(void)
+{
+        static char bytes[COMMAND_REQUEST_MAX];
+        union {
+                char space[CMSG_SPACE(COMMAND_FDS * sizeof(int))];
+                struct cmsghdr align;
+        } control;
+        struct iovec part = {.iov_base = bytes, .iov_len = sizeof(bytes)};
+        struct msghdr m = {.msg_iov = &part,
+                           .msg_iovlen = 1,
+                           .msg_control = &control,
+                           .msg_controllen = sizeof(control)};
+        ssize_t n = recvmsg(host.fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+        const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+        int fd[COMMAND_FDS];
+
+        if (n == -1)
+                return false;
+        if (n == 0) {
+                for (struct run *r = host.runs; r != NULL; r = r->next) {
+                        kill(-r->pid, SIGKILL);
+                        kill(r->pid, SIGKILL);
+                }
+                uv_stop(&host.loop);
+                return false;
+        }
+        if (c == NULL || c->cmsg_len != CMSG_LEN(sizeof(fd)) || c->cmsg_type != SCM_RIGHTS) {
+                close_received(c);
+                /* Some descriptors did not arrive, because this process has reached its limit of open files.
+                 * Drop the request. haven-checker notices, because the status socket is closed. */
+                return true;
+        }
+        memcpy(fd, CMSG_DATA(c), sizeof(fd));
+        if (!serve(bytes, (size_t)n, fd)) {
+                tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, EINVAL);
+                close(fd[COMMAND_STATUS]);
+        }
+        for (size_t i = 0; i < COMMAND_STATUS; i++)
+                close(fd[i]);
+        return true;
+}
+
+static void on_request(uv_poll_t *poll, int status, int events)
+{
+        for (int i = 0; i < REQUESTS_A_TURN && receive_request(); i++)
+                ;
+}
+
+static _Noreturn void host_run(int fd)
+{
+        int r = 0;
+
+        prctl(PR_SET_NAME, "haven-commands");
+        prctl(PR_SET_CHILD_SUBREAPER, 1);
+        /* If the checker's process group is killed, this process must survive to kill the commands. */
+        setsid();
+        host.pid = getpid();
+        if (host.as_users && geteuid() == 0)
+                sandbox_set_limits();
+        else
+                r = sandbox_enter_for_commands();
+        if (r == 0)
+                r = uv_loop_init(&host.loop);
+        host.fd = fd;
+        if (r == 0)
+                r = uv_poll_init(&host.loop, &host.poll, fd);
+        if (r != 0) {
+                char cause[PRIVILEGE_TEXT];
+
+                log_error("checker: cannot run commands: %s", privilege_explain_user_switch(r, cause));
+                _exit(1);
+        }
+        uv_signal_init(&host.loop, &host.orphans);
+        uv_signal_start(&host.orphans, end_orphans, SIGCHLD);
+        uv_poll_start(&host.poll, UV_READABLE, on_request);
+        uv_run(&host.loop, UV_RUN_DEFAULT);
+        _exit(0);
+}
+
+int command_host_start(bool as_users)
+{
+        int fd[2];
+
+        host.as_users = as_users;
+        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fd) == -1)
+                return -errno;
+        pid_t pid = fork();
+        if (pid == -1) {
+                int r = -errno;
+                close(fd[0]);
+                close(fd[1]);
+                return r;
+        }
+        if (pid == 0) {
+                close(fd[0]);
+                close(CORE_FD); /* Only haven-checker may hold the socket to haven-core. */
+                host_run(fd[1]);
+        }
+        close(fd[1]);
+        return fd[0];
+}

@@ -1,0 +1,424 @@
+/* Connects libcurl to haven-checker's event loop, and maps libcurl's errors to check results. */
+#include "monitor/check/types/common/curl_loop.h"
+
+#include "base/handle.h"
+#include "base/net/vrf.h"
+#include "monitor/check/types/common/pattern_cache.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+
+/* Maximum number of idle libcurl handles that are kept for reuse. This is about the number of simultaneous
+ * transfers at 10,000 probes per second, if each probe takes a few milliseconds. */
+#define STOCK_MAX 64
+
+struct curl_loop {
+        uv_loop_t *loop;
+        CURLM *multi;
+        uv_timer_t timer;
+        CURL *stock[STOCK_MAX];
+        size_t stock_count;
+};
+
+/* Attached to a handle (CURLOPT_PRIVATE) while its transfer runs. */
+struct transfer {
+        curl_done_fn *on_done;
+        void *user;
+        curl_socket_t fd; /* The transfer's latest socket, or -1. */
+};
+
+struct curl_socket {
+        uv_poll_t poll;
+        struct curl_loop *owner;
+        curl_socket_t fd;
+};
+
+static void transfer_end(struct curl_loop *c, CURL *easy)
+{
+        struct transfer *t = NULL;
+
+        curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
+        if (t == NULL)
+                return;
+        curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)NULL);
+        curl_multi_remove_handle(c->multi, easy);
+        free(t);
+}
+
+static void collect_done(struct curl_loop *c)
+{
+        CURLMsg *message;
+        int left;
+
+        while ((message = curl_multi_info_read(c->multi, &left)) != NULL) {
+                CURL *easy = message->easy_handle;
+                CURLcode code = message->data.result;
+                struct transfer *t = NULL;
+                curl_done_fn *on_done;
+                void *user;
+
+                if (message->msg != CURLMSG_DONE)
+                        continue;
+                curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
+                on_done = t->on_done;
+                user = t->user;
+                transfer_end(c, easy);
+                on_done(user, easy, code);
+        }
+}
+
+static void on_socket_ready(uv_poll_t *poll, int status, int events)
+{
+        struct curl_socket *s = poll->data;
+        struct curl_loop *c = s->owner; /* libcurl may free `s` during the call below. */
+        int flags = status < 0 ? CURL_CSELECT_ERR : 0;
+        int running;
+
+        if (events & UV_READABLE)
+                flags |= CURL_CSELECT_IN;
+        if (events & UV_WRITABLE)
+                flags |= CURL_CSELECT_OUT;
+        curl_multi_socket_action(c->multi, s->fd, flags, &running);
+        collect_done(c);
+}
+
+void curl_loop_nudge(struct curl_loop *c)
+{
+        int running;
+
+        curl_multi_perform(c->multi, &running);
+        collect_done(c);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+        struct curl_loop *c = timer->data;
+        int running;
+
+        curl_multi_socket_action(c->multi, CURL_SOCKET_TIMEOUT, 0, &running);
+        collect_done(c);
+}
+
+static int on_curl_timer(CURLM *multi, long ms, void *user)
+{
+        struct curl_loop *c = user;
+
+        if (ms < 0)
+                uv_timer_stop(&c->timer);
+        else
+                uv_timer_start(&c->timer, on_timer, (uint64_t)ms, 0);
+        return 0;
+}
+
+static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, void *socket_user)
+{
+        struct curl_loop *c = user;
+        struct curl_socket *s = socket_user;
+        struct transfer *t = NULL;
+
+        curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
+        if (t != NULL && what != CURL_POLL_REMOVE)
+                t->fd = fd;
+        if (what == CURL_POLL_REMOVE) {
+                if (s == NULL)
+                        return 0;
+                uv_poll_stop(&s->poll);
+                uv_close((uv_handle_t *)&s->poll, loop_free_data);
+                curl_multi_assign(c->multi, fd, NULL);
+                return 0;
+        }
+        if (s == NULL) {
+                s = calloc(1, sizeof(*s));
+                if (s == NULL)
+                        return -1;
+                s->owner = c;
+                s->fd = fd;
+                if (uv_poll_init_socket(c->loop, &s->poll, fd) != 0) {
+                        free(s);
+                        return -1;
+                }
+                s->poll.data = s;
+                curl_multi_assign(c->multi, fd, s);
+        }
+        uv_poll_start(&s->poll,
+                      ((what & CURL_POLL_IN) != 0 ? UV_READABLE : 0) |
+                              ((what & CURL_POLL_OUT) != 0 ? UV_WRITABLE : 0),
+                      on_socket_ready);
+        return 0;
+}
+
+static int curl_loop_new(uv_loop_t *loop, struct curl_loop **ret_loop)
+{
+        struct curl_loop *c = calloc(1, sizeof(*c));
+
+        if (c == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+                goto fail;
+        c->loop = loop;
+        c->multi = curl_multi_init();
+        if (c->multi == NULL)
+                goto fail;
+        uv_timer_init(loop, &c->timer);
+        c->timer.data = c;
+        curl_multi_setopt(c->multi, CURLMOPT_SOCKETFUNCTION, on_curl_socket);
+        curl_multi_setopt(c->multi, CURLMOPT_SOCKETDATA, c);
+        curl_multi_setopt(c->multi, CURLMOPT_TIMERFUNCTION, on_curl_timer);
+        curl_multi_setopt(c->multi, CURLMOPT_TIMERDATA, c);
+        *ret_loop = c;
+        return 0;
+fail:
+        free(c);
+        return -ENOMEM;
+}
+
+static void curl_loop_free(struct curl_loop *c)
+{
+        if (c == NULL)
+                return;
+        while (c->stock_count > 0)
+                curl_easy_cleanup(c->stock[--c->stock_count]);
+        curl_multi_cleanup(c->multi);
+        uv_close((uv_handle_t *)&c->timer, loop_free_data);
+}
+
+int curl_room_open(const struct probe_house *house, void **ret_shared)
+{
+        return curl_loop_new(house->loop, (struct curl_loop **)ret_shared);
+}
+
+void curl_room_close(void *shared)
+{
+        curl_loop_free(shared);
+        /* Free the compiled regular expressions. This code is in a shared object, whose pattern cache is
+         * separate from that of the main program. */
+        pattern_forget();
+}
+
+CURL *curl_loop_borrow(struct curl_loop *c)
+{
+        CURL *e = c->stock_count > 0 ? c->stock[--c->stock_count] : curl_easy_init();
+
+        if (e == NULL)
+                return NULL;
+        curl_easy_setopt(e, CURLOPT_PROXY, "");
+        curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+        curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L);
+        /* Reusing a connection would hide a server that accepts no new ones. */
+        curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, 1L);
+        curl_easy_setopt(e, CURLOPT_FORBID_REUSE, 1L);
+        curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, 0L);
+        curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, 0L);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+        /* An unresponsive name server must not block the event loop. With this option, an aborted lookup
+         * abandons its resolver thread instead of waiting for it. */
+        curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L);
+#endif
+        return e;
+}
+
+int curl_loop_begin(struct curl_loop *c, CURL *easy, curl_done_fn *on_done, void *user)
+{
+        struct transfer *t = calloc(1, sizeof(*t));
+
+        if (t == NULL)
+                return -ENOMEM;
+        t->on_done = on_done;
+        t->user = user;
+        t->fd = -1;
+        curl_easy_setopt(easy, CURLOPT_PRIVATE, t);
+        if (curl_multi_add_handle(c->multi, easy) == CURLM_OK)
+                return 0;
+        curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)NULL);
+        free(t);
+        return -ENOMEM;
+}
+
+void curl_loop_forget(struct curl_loop *c, CURL *easy)
+{
+        if (easy == NULL)
+                return;
+        transfer_end(c, easy);
+        curl_easy_cleanup(easy);
+}
+
+/* Returns false if the installed libcurl has a bug that makes it unsafe to reuse a handle. In libcurl 7.84 to
+ * 8.0, a reused handle points to a freed header of its previous transfer, and a response that begins with a
+ * folded header line makes libcurl write to that freed memory (curl issue 11101). */
+static bool handles_are_reusable(void)
+{
+        unsigned version = curl_version_info(CURLVERSION_NOW)->version_num;
+
+        return version < CURL_VERSION_BITS(7, 84, 0) || version >= CURL_VERSION_BITS(8, 1, 0);
+}
+
+void curl_loop_return(struct curl_loop *c, CURL *easy)
+{
+        if (easy == NULL || c->stock_count == STOCK_MAX || !handles_are_reusable()) {
+                curl_loop_forget(c, easy);
+                return;
+        }
+        transfer_end(c, easy);
+        curl_easy_reset(easy);
+        c->stock[c->stock_count++] = easy;
+}
+
+static int on_new_socket(void *source, curl_socket_t fd, curlsocktype purpose)
+{
+        return vrf_bind(fd, vrf_of(source)) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
+struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const struct ip *to)
+{
+        char text[IP_TEXT + 16], ip[IP_TEXT];
+        struct curl_slist *list = NULL;
+
+        if (source->family != 0) {
+                snprintf(text, sizeof(text), "host!%s", ip_format(source, ip));
+                curl_easy_setopt(easy, CURLOPT_INTERFACE, text);
+                curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
+                curl_easy_setopt(easy, CURLOPT_SOCKOPTDATA, (void *)source);
+        }
+        if (to->family != 0) {
+                snprintf(text, sizeof(text), to->family == AF_INET6 ? "::[%s]:" : "::%s:", ip_format(to, ip));
+                list = curl_slist_append(NULL, text);
+                curl_easy_setopt(easy, CURLOPT_CONNECT_TO, list);
+        }
+        return list;
+}
+
+void curl_set_trust(CURL *easy, bool verify, const char *ca)
+{
+        curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify ? 1L : 0L);
+        curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, verify ? 2L : 0L);
+        if (ca == NULL)
+                return;
+        curl_easy_setopt(easy, CURLOPT_CAINFO, ca);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+        /* Disable libcurl's cache of the CA file. With the cache, a change to the file would take effect only
+         * after a day. */
+        curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+#endif
+}
+
+static enum reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
+{
+        curl_off_t connected_us = 0;
+        long error = 0;
+
+        curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &error);
+        curl_easy_getinfo(easy, CURLINFO_CONNECT_TIME_T, &connected_us);
+        switch (code) {
+        case CURLE_OK: return REASON_WORKS;
+        case CURLE_COULDNT_RESOLVE_HOST: return REASON_NAME_NOT_FOUND;
+        case CURLE_COULDNT_CONNECT:
+                *ret_detail = (int)error;
+                /* libcurl reports no errno when all addresses of a name have failed. */
+                return error == 0 ? REASON_REFUSED : reason_from_errno((int)error, false);
+        case CURLE_OPERATION_TIMEDOUT: return connected_us > 0 ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+        case CURLE_RECV_ERROR:
+        case CURLE_SEND_ERROR: return REASON_RESET;
+        case CURLE_GOT_NOTHING:
+        case CURLE_PARTIAL_FILE: return REASON_CLOSED;
+        case CURLE_SSL_CONNECT_ERROR:
+        case CURLE_USE_SSL_FAILED:
+        case CURLE_SSL_CIPHER: return REASON_TLS;
+        case CURLE_PEER_FAILED_VERIFICATION: return REASON_CERTIFICATE;
+        case CURLE_LOGIN_DENIED:
+        case CURLE_REMOTE_ACCESS_DENIED: return REASON_DENIED;
+        case CURLE_REMOTE_FILE_NOT_FOUND: return REASON_MISSING;
+        case CURLE_OUT_OF_MEMORY: *ret_detail = ENOMEM; return REASON_LOCAL;
+        case CURLE_INTERFACE_FAILED: *ret_detail = EADDRNOTAVAIL; return REASON_LOCAL;
+        case CURLE_SSL_CERTPROBLEM: /* A problem with the check's own client certificate. */
+        case CURLE_SSL_CACERT_BADFILE: return REASON_LOCAL;
+#if CURL_AT_LEAST_VERSION(7, 77, 0)
+        case CURLE_SSL_CLIENTCERT: return REASON_TLS; /* The server requires a client certificate. */
+#endif
+        case CURLE_FAILED_INIT:
+        case CURLE_NOT_BUILT_IN:
+        case CURLE_URL_MALFORMAT: *ret_detail = EINVAL; return REASON_LOCAL;
+        default: return REASON_BAD_ANSWER;
+        }
+}
+
+void curl_ending(CURL *easy, CURLcode code, const char *error_text, struct ending *ret_ending)
+{
+        ret_ending->reason = reason_from_curl(easy, code, &ret_ending->detail);
+        switch (ret_ending->reason) {
+        case REASON_TLS:
+        case REASON_CERTIFICATE:
+        case REASON_DENIED:
+        case REASON_BAD_ANSWER: ending_say(ret_ending, "%s", error_text); break;
+        default: break; /* The reason needs no further text. */
+        }
+        if (code == CURLE_SSL_CACERT_BADFILE || code == CURLE_SSL_CERTPROBLEM)
+                ending_say(ret_ending, "%s", error_text);
+}
+
+/* Returns the expiry time of the server's certificate, which is first in the chain, or -1 if there is none.
+ * libcurl formats it as "Expire date:Jan  2 10:00:00 2027 GMT". */
+static time_t certificate_end(CURL *easy)
+{
+        static const char name[] = "Expire date:";
+        struct curl_certinfo *shown = NULL;
+
+        if (curl_easy_getinfo(easy, CURLINFO_CERTINFO, &shown) != CURLE_OK || shown == NULL ||
+            shown->num_of_certs == 0)
+                return -1;
+        for (const struct curl_slist *line = shown->certinfo[0]; line != NULL; line = line->next)
+                if (strncmp(line->data, name, strlen(name)) == 0)
+                        return curl_getdate(line->data + strlen(name), NULL);
+        return -1;
+}
+
+void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
+{
+        time_t end = certificate_end(easy);
+        int left = (int)((end - time(NULL)) / 86400);
+        struct tm tm;
+        char date[16];
+
+        if (end == -1 || end < time(NULL)) {
+                ret_ending->reason = REASON_CERTIFICATE;
+                if (end == -1)
+                        ending_say(ret_ending, "the server sent no certificate");
+                else
+                        ending_say(ret_ending, "it expired %d days ago", -left);
+                return;
+        }
+        strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&end, &tm));
+        if (left < days)
+                ret_ending->reason = REASON_LIMIT;
+        ending_say(
+                ret_ending,
+                left < days
+                        ? "the certificate expires in %d day%s (%s), but at least %d days of remaining validity are required"
+                        : "the certificate expires in %d day%s (%s)",
+                left, left == 1 ? "" : "s", date, days);
+}
+
+/* Returns true if the TCP connection is established. The function asks the socket directly, because libcurl
+ * (as of 7.88) reports a connection only after the TLS handshake. */
+static bool is_connected(CURL *easy)
+{
+        struct sockaddr_storage peer;
+        socklen_t size = sizeof(peer);
+        struct transfer *t = NULL;
+
+        curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
+        return t != NULL && t->fd != -1 && getpeername(t->fd, (struct sockaddr *)&peer, &size) == 0;
+}
+
+enum reason curl_progress(CURL *easy)
+{
+        curl_off_t looked_up_us = 0, connected_us = 0;
+
+        curl_easy_getinfo(easy, CURLINFO_NAMELOOKUP_TIME_T, &looked_up_us);
+        curl_easy_getinfo(easy, CURLINFO_CONNECT_TIME_T, &connected_us);
+        if (looked_up_us == 0)
+                return REASON_NO_LOOKUP;
+        return connected_us > 0 || is_connected(easy) ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+}

@@ -1,0 +1,299 @@
+/* The `dns` check type of haven-checker, which sends one query to one name server. c-ares retransmits the
+ * query if there is no response, and switches to TCP if the response is too long for UDP. Local files such as
+ * /etc/hosts are not consulted. */
+#include "base/handle.h"
+#include "monitor/check/types/dns_answer.h"
+#include "monitor/check/probe.h"
+#include "monitor/check/runner/dns_loop.h"
+
+#include <arpa/inet.h>
+#include <arpa/nameser.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+
+#define TRIES 3
+
+/* c-ares 1.28 added ares_query_dnsrec(), and deprecated ares_query() and ares_set_servers_ports(). */
+#define HAVE_DNSREC (ARES_VERSION >= 0x011c00)
+/* Some versions after 1.18, such as 1.27, discard a malformed response without reporting an error. */
+#define MAY_DISCARD_MALFORMED (ARES_VERSION >= 0x011300)
+
+struct probe {
+        struct ares_loop ares;
+        const struct config_check *check;
+        bool dead; /* The probe is being freed, so callbacks from c-ares are ignored. */
+        bool done;
+        bool malformed; /* The server has sent a malformed datagram. */
+        struct ending ending;
+        probe_done_fn *on_done;
+        void *user;
+};
+
+static void probe_free(struct probe *p)
+{
+        p->dead = true;
+        ares_loop_close(&p->ares, loop_free_data, p);
+}
+
+static void cut(struct probe *p, struct ending *ret_ending)
+{
+        ret_ending->reason = p->malformed ? REASON_BAD_ANSWER : REASON_SILENT;
+        probe_free(p);
+}
+
+/* Compares two records. A trailing dot in a name is ignored, and addresses are compared by value. */
+static bool same_record(const char *a, const char *b)
+{
+        size_t n = strlen(a), m = strlen(b);
+        struct ip x, y;
+
+        if (ip_parse(a, &x) == 0 && ip_parse(b, &y) == 0)
+                return ip_equal(&x, &y);
+
+        n -= n > 1 && a[n - 1] == '.';
+        m -= m > 1 && b[m - 1] == '.';
+        return n == m && strncasecmp(a, b, n) == 0;
+}
+
+static bool is_expected(const struct check_dns *check, const char *record)
+{
+        for (char **e = check->expect; *e != NULL; e++)
+                if (same_record(*e, record))
+                        return true;
+        return false;
+}
+
+static void judge_answer(const struct check_dns *check, const uint8_t *bytes, size_t size, struct ending *e)
+{
+        static struct dns_answer answer;
+
+        if (dns_answer_read(bytes, size, (enum dns_type)check->type, &answer) != 0) {
+                e->reason = REASON_BAD_ANSWER;
+                return;
+        }
+        if (answer.count == 0) {
+                e->reason = REASON_NAME_NOT_FOUND;
+                ending_say(e, "the DNS response contains no record of the requested type");
+                return;
+        }
+        e->reason = REASON_WORKS;
+        ending_say(e, "%s%s", answer.text[0], answer.count > 1 ? " and others" : "");
+        for (size_t i = 0; check->expect != NULL && i < answer.count; i++) {
+                bool expected = is_expected(check, answer.text[i]);
+                e->reason = expected ? REASON_WORKS : REASON_MISMATCH;
+                /* Stop at the first record that decides the result. If the check allows other records besides
+                 * the expected ones (`others`), one expected record makes it succeed. Otherwise one
+                 * unexpected record makes it fail. */
+                if (expected == check->others) {
+                        ending_say(e, "%s", answer.text[i]);
+                        return;
+                }
+        }
+}
+
+static void judge(struct probe *p, int status, int timeouts, const uint8_t *bytes, int size)
+{
+        struct ending *e = &p->ending;
+
+        switch (status) {
+        case ARES_SUCCESS: judge_answer(&p->check->dns, bytes, (size_t)size, e); break;
+        case ARES_ENODATA:
+                e->reason = REASON_NAME_NOT_FOUND;
+                ending_say(e, "the DNS response contains no record of the requested type");
+                break;
+        case ARES_ENOTFOUND: e->reason = REASON_NAME_NOT_FOUND; break;
+        case ARES_ETIMEOUT:
+                /* c-ares 1.27 also returns ARES_ETIMEOUT if the server refuses the connection. That case is
+                 * recognized by `timeouts` being 0. */
+                if (p->malformed)
+                        e->reason = REASON_BAD_ANSWER;
+                else
+                        e->reason = timeouts == 0 ? REASON_REFUSED : REASON_SILENT;
+                break;
+#if HAVE_DNSREC
+        /* c-ares has discarded the only name server, because its address is link-local or site-local. */
+        case ARES_ENOSERVER:
+                e->reason = REASON_LOCAL;
+                e->detail = EAFNOSUPPORT;
+                ending_say(
+                        e,
+                        "the DNS library (c-ares) ignores link-local and site-local name servers; use another address");
+                break;
+#endif
+        case ARES_ECONNREFUSED: e->reason = REASON_REFUSED; break;
+        case ARES_ENOMEM:
+                e->reason = REASON_LOCAL;
+                e->detail = ENOMEM;
+                break;
+        default:
+                e->reason = REASON_BAD_ANSWER;
+                ending_say(e, "%s", ares_strerror(status));
+                break;
+        }
+}
+
+/* Records the result. This is called from within c-ares, so the probe must not be freed here. */
+static void on_answer(void *user, int status, int timeouts, unsigned char *bytes, int size)
+{
+        struct probe *p = user;
+
+        if (p->dead)
+                return;
+        judge(p, status, timeouts, bytes, size);
+        p->done = true;
+}
+
+/* Sets `malformed` if the next datagram is not a valid DNS message. The datagram stays in the socket for
+ * c-ares. Some versions of c-ares discard such a response silently, so the probe would otherwise report that
+ * the server did not respond. */
+static void on_readable(void *user, ares_socket_t fd)
+{
+        static uint8_t bytes[NS_MAXMSG];
+        struct probe *p = user;
+        ssize_t n = recv(fd, bytes, sizeof(bytes), MSG_PEEK | MSG_DONTWAIT);
+        int type = 0;
+        socklen_t size = sizeof(type);
+        ns_msg message;
+
+        if (n > 0 && ns_initparse(bytes, (int)n, &message) == -1 &&
+            getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 && type == SOCK_DGRAM)
+                p->malformed = true;
+}
+
+#if HAVE_DNSREC
+/* Receives the result from c-ares 1.28 or later, which delivers the response already parsed. Converts the
+ * response back to its wire format, so that dns_answer.c can evaluate it in the same way for every version of
+ * c-ares. */
+static void on_record(void *user, ares_status_t status, size_t timeouts, const ares_dns_record_t *record)
+{
+        unsigned char *bytes = NULL;
+        size_t size = 0;
+
+        if (status == ARES_SUCCESS)
+                status = ares_dns_write(record, &bytes, &size);
+        on_answer(user, (int)status, (int)timeouts, bytes, (int)size);
+        ares_free_string(bytes);
+}
+
+/* Sends the query. The result, including any error, is reported to on_record(). */
+static void send_query(struct probe *p, const char *name, int type)
+{
+        ares_query_dnsrec(p->ares.channel, name, ARES_CLASS_IN, (ares_dns_rec_type_t)type, on_record, p,
+                          NULL);
+}
+
+/* Makes the check's address the only name server of the channel, and returns a c-ares status. c-ares silently
+ * drops a link-local or site-local address (fe80::/10, fec0::/10), and the query then fails with
+ * ARES_ENOSERVER. */
+static int set_server(struct probe *p)
+{
+        const struct config_check *c = p->check;
+        char address[IP_TEXT], server[IP_TEXT + sizeof("[]:65535")];
+
+        snprintf(server, sizeof(server), c->ip.family == AF_INET6 ? "[%s]:%u" : "%s:%u",
+                 ip_format(&c->ip, address), (unsigned)c->port);
+        return ares_set_servers_ports_csv(p->ares.channel, server);
+}
+#else
+static void send_query(struct probe *p, const char *name, int type)
+{
+        ares_query(p->ares.channel, name, ns_c_in, type, on_answer, p);
+}
+
+/* Makes the check's address the only name server of the channel, and returns a c-ares status. */
+static int set_server(struct probe *p)
+{
+        const struct config_check *c = p->check;
+        struct ares_addr_port_node server = {
+                .family = c->ip.family, .udp_port = c->port, .tcp_port = c->port};
+
+        memcpy(&server.addr, c->ip.bytes, ip_size(&c->ip));
+        return ares_set_servers_ports(p->ares.channel, &server);
+}
+#endif
+
+/* Ends the probe if it has a result, and otherwise waits for c-ares again. */
+static void on_turn(void *user)
+{
+        struct probe *p = user;
+
+        if (p->done) {
+                struct ending e = p->ending;
+                probe_done_fn *on_done = p->on_done;
+                void *look = p->user;
+
+                probe_free(p);
+                on_done(look, &e);
+                return;
+        }
+        ares_loop_wait(&p->ares);
+}
+
+static int set_up(struct probe *p, uv_loop_t *loop)
+{
+        const struct config_check *c = p->check;
+        struct ares_options o = {.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_NOCHECKRESP,
+                                 .tries = TRIES,
+                                 .timeout = (int)span_to_ms(c->timeout) / TRIES + 1,
+                                 .lookups = (char *)"b"};
+        uint32_t source4;
+        int r = ares_loop_open(&p->ares, loop, &o,
+                               ARES_OPT_FLAGS | ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS | ARES_OPT_LOOKUPS,
+                               on_turn, p);
+
+        if (r != 0)
+                return r;
+        if (MAY_DISCARD_MALFORMED)
+                p->ares.on_readable = on_readable;
+        r = set_server(p);
+        if (c->source.family == AF_INET) {
+                memcpy(&source4, c->source.bytes, sizeof(source4));
+                ares_set_local_ip4(p->ares.channel, ntohl(source4));
+        } else if (c->source.family == AF_INET6) {
+                ares_set_local_ip6(p->ares.channel, c->source.bytes);
+        }
+        return ares_failure(r);
+}
+
+static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
+                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+{
+        struct probe *p = calloc(1, sizeof(*p));
+        int r;
+
+        if (p == NULL)
+                return -ENOMEM;
+        p->check = check;
+        p->on_done = on_done;
+        p->user = user;
+        r = set_up(p, house->loop);
+        if (r != 0) {
+                ares_loop_close(&p->ares, loop_free_data, p);
+                return r;
+        }
+        send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));
+        if (p->done) /* The query failed at once, but results must be reported from the event loop. */
+                ares_loop_wake(&p->ares);
+        else
+                ares_loop_wait(&p->ares);
+        *ret_probe = p;
+        return 0;
+}
+
+static int open_dns(const struct probe_house *house, void **ret_shared)
+{
+        *ret_shared = NULL;
+        return ares_failure(ares_library_init(ARES_LIB_INIT_ALL));
+}
+
+static void close_dns(void *shared)
+{
+        ares_library_cleanup();
+}
+
+PROBE_EXPORT extern const struct probe_kind probe_dns;
+const struct probe_kind probe_dns = {.open = open_dns, .close = close_dns, .begin = begin, .cut = cut};

@@ -1,0 +1,261 @@
+/* The built-in HTTP client of haven-checker. It performs the most common `http` checks: HTTP/1.1 without TLS,
+ * to an IP address.
+ *
+ * This client is optimized for many checks: it uses one socket, parses the response in place, and copies the
+ * body only if a pattern must match it. libcurl (curl_client.c) handles all other checks, at several times the cost.
+ * libcurl also takes over when a redirect must be followed or the response is ambiguous. Both clients use
+ * evaluate.c. */
+#include "monitor/check/types/common/tcp_request.h"
+#include "monitor/check/types/http/evaluate.h"
+#include "monitor/check/types/http/response_parser.h"
+#include "monitor/check/types/http/url.h"
+#include "monitor/check/types/common/pattern_cache.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+/* Buffer size for the request. It holds a URL, a host name and 16 headers of 512 bytes. */
+#define REQUEST_MAX   ((size_t)12 * 1024)
+#define READ_SIZE     ((size_t)16 * 1024)
+#define READS_IN_TURN 8
+#define OVERHEAD_MAX  ((size_t)256 * 1024) /* Limit on headers and chunk framing together. */
+
+struct probe {
+        struct connection connection;
+        const struct check_http *check;
+        struct http_url url;
+        struct http_response response;
+        size_t bytes; /* Size of the response so far. */
+        size_t body_bytes;
+        char *body; /* Kept only if the check has an `expect` pattern. */
+        size_t body_room;
+        bool no_memory;
+};
+
+static bool suits(const struct config_check *check)
+{
+        const struct check_http *h = &check->http;
+        struct http_url url;
+
+        return h->version == HTTP_VERSION_1_1 && h->method != METHOD_POST && h->body == NULL &&
+               h->digest == NULL && http_url_parse(h->url, &url) &&
+               (check->ip.family != 0 || url.ip.family != 0);
+}
+
+/* --- The request --- */
+
+/* Returns true if the check configures this header, which then replaces the default. */
+static bool is_given(const struct check_http *check, const char *name)
+{
+        size_t n = strlen(name);
+
+        for (char **h = check->header; h != NULL && *h != NULL; h++)
+                if (strncasecmp(*h, name, n) == 0 && (*h)[n] == ':')
+                        return true;
+        return false;
+}
+
+/* Writes the request and returns its length, or 0 if it does not fit. */
+static size_t write_request(const struct check_http *check, const struct http_url *url,
+                            char request[static REQUEST_MAX])
+{
+        static const char *const methods[] = {"GET", "HEAD", "OPTIONS"};
+        size_t n;
+
+        n = (size_t)snprintf(request, REQUEST_MAX, "%s %s%.*s HTTP/1.1\r\n", methods[check->method],
+                             *url->target == '/' ? "" : "/", url->target_size, url->target);
+        if (check->host != NULL)
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %s\r\n", check->host);
+        else if (!is_given(check, "Host"))
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %.*s\r\n", url->authority_size,
+                                      url->authority);
+        if (!is_given(check, "User-Agent"))
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "User-Agent: haven-checker\r\n");
+        if (!is_given(check, "Accept"))
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Accept: */*\r\n");
+        if (!is_given(check, "Connection"))
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Connection: close\r\n");
+        for (char **h = check->header; h != NULL && *h != NULL && n < REQUEST_MAX; h++)
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "%s\r\n", *h);
+        if (n < REQUEST_MAX)
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "\r\n");
+        return n < REQUEST_MAX ? n : 0;
+}
+
+/* --- The response --- */
+
+/* Makes room for `bytes` bytes and a NUL. The buffer at least doubles, so that a body that arrives in small
+ * pieces causes few reallocations. */
+static bool body_grow(struct probe *p, size_t bytes)
+{
+        size_t room = p->body_room * 2 > bytes + 1 ? p->body_room * 2 : bytes + 1;
+        char *body;
+
+        if (bytes < p->body_room)
+                return true;
+        body = realloc(p->body, room);
+        if (body == NULL)
+                return false;
+        p->body = body;
+        p->body_room = room;
+        return true;
+}
+
+/* Takes the next part of the response body, and stores it if the check has an `expect` pattern. Returns true
+ * if reading should stop, either because enough of the body has arrived or because memory has run out. */
+static bool add_body(struct probe *p, struct http_bytes part)
+{
+        size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
+        size_t take = part.size < room ? part.size : room;
+
+        if (p->check->expect != NULL) {
+                p->no_memory = !body_grow(p, p->body_bytes + take);
+                if (p->no_memory)
+                        return true;
+                memcpy(p->body + p->body_bytes, part.start, take);
+                p->body[p->body_bytes + take] = '\0';
+        }
+        p->body_bytes += take;
+        return http_body_is_enough(p->check, p->body, before, p->body_bytes);
+}
+
+/* Passes `input` to the response parser. Empty input means that the server has closed the connection. Returns
+ * HTTP_NEED_MORE, HTTP_MALFORMED, or one of the following. HTTP_COMPLETE means that the response has ended,
+ * or that the rest of its body is not needed. HTTP_UNUSUAL means that libcurl must repeat the request,
+ * because the response is ambiguous or is a redirect that must be followed. */
+static enum http_event parse_input(struct probe *p, struct http_bytes input)
+{
+        if (input.size == 0)
+                return http_response_complete_at_eof(&p->response) ? HTTP_COMPLETE : HTTP_NEED_MORE;
+        for (;;) {
+                struct http_bytes part;
+                enum http_event event = http_response_parse(&p->response, &input, &part);
+
+                if (event == HTTP_HEADERS_DONE) {
+                        if (p->check->redirect == HTTP_REDIRECT_FOLLOW && p->response.status / 100 == 3)
+                                return HTTP_UNUSUAL;
+                } else if (event != HTTP_BODY_PART) {
+                        return event;
+                } else if (add_body(p, part)) {
+                        return HTTP_COMPLETE;
+                }
+        }
+}
+
+/* --- The connection --- */
+
+static void over(struct probe *p, const struct ending *e)
+{
+        free(p->body);
+        connection_over(&p->connection, e);
+}
+
+/* Passes received bytes to the parser. Returns false if the probe has ended and was freed. */
+static bool take_bytes(struct probe *p, const char *bytes, size_t n)
+{
+        struct ending e = {.reason = REASON_BAD_ANSWER};
+        enum http_event event = parse_input(p, (struct http_bytes){bytes, n});
+
+        p->bytes += n;
+        if (event == HTTP_UNUSUAL) {
+                e.elsewhere = true;
+        } else if (p->no_memory) {
+                e.reason = REASON_LOCAL;
+                e.detail = ENOMEM;
+        } else if (event == HTTP_COMPLETE) {
+                http_judge(p->check, p->response.status, p->body, p->body_bytes, &e);
+        } else if (n == 0) {
+                e.reason = REASON_CLOSED;
+        } else if (event == HTTP_MALFORMED) {
+                ending_say(&e, "%s", p->response.error);
+        } else if (p->bytes - p->body_bytes > (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX)) {
+                ending_say(
+                        &e,
+                        "more than %zu KiB of headers and framing (chunk sizes and trailers) in the HTTP response",
+                        (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX) / 1024);
+        } else {
+                return true;
+        }
+        over(p, &e);
+        return false;
+}
+
+static void read_answer(struct probe *p, uint32_t events)
+{
+        static char bytes[READ_SIZE];
+        /* If the server has closed the connection or an error is pending, no further event will come. Keep
+         * reading after a short read in that case, until recv() reports the EOF or the error. */
+        bool is_end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+
+        for (int i = 0; i < READS_IN_TURN; i++) {
+                ssize_t n = recv(p->connection.polled.fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+
+                if (n == -1 && errno == EAGAIN)
+                        return;
+                if (n == -1) {
+                        over(p, &(struct ending){.reason = reason_from_errno(errno, true), .detail = errno});
+                        return;
+                }
+                if (!take_bytes(p, bytes, (size_t)n) || ((size_t)n < sizeof(bytes) && !is_end))
+                        return;
+        }
+        poller_again(p->connection.poller, &p->connection.polled);
+}
+
+/* Sends the request. Returns false if that fails, for example because connect() has failed; the probe has
+ * then ended. */
+static bool send_request(struct probe *p)
+{
+        char request[REQUEST_MAX];
+        size_t n = write_request(p->check, &p->url, request);
+
+        if (n > 0)
+                return connection_ask(&p->connection, request, n);
+        connection_failed(&p->connection, E2BIG);
+        return false;
+}
+
+static void on_ready(struct polled *polled, uint32_t events)
+{
+        struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
+
+        if (!p->connection.connected && !send_request(p))
+                return;
+        if ((events & ~(uint32_t)EPOLLOUT) != 0)
+                read_answer(p, events);
+}
+
+static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
+                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+{
+        struct probe *p = calloc(1, sizeof(*p));
+        int r = -EINVAL;
+
+        if (p == NULL)
+                return -ENOMEM;
+        p->connection = (struct connection){.poller = house->poller, .on_done = on_done, .user = user};
+        p->check = &check->http;
+        http_response_init(&p->response, check->http.method == METHOD_HEAD);
+        if (http_url_parse(check->http.url, &p->url))
+                r = connection_open(&p->connection, check->ip.family != 0 ? &check->ip : &p->url.ip,
+                                    p->url.port, &check->source, on_ready);
+        if (r != 0) {
+                free(p);
+                return r;
+        }
+        *ret_probe = p;
+        return 0;
+}
+
+static void cut(struct probe *p, struct ending *ret_ending)
+{
+        free(p->body);
+        connection_cut(p, ret_ending);
+}
+
+const struct probe_kind probe_web = {.suits = suits, .begin = begin, .cut = cut};

@@ -1,0 +1,232 @@
+/* The libcurl implementation of haven-checker's `http` check type. It handles HTTPS, and the plain HTTP
+ * checks that the built-in client (builtin_client.c) does not support.
+ *
+ * Every probe opens a new connection. No proxy is used, and the environment is ignored. The certificate is
+ * verified only if the check asks for it, because a check usually addresses a server by its IP address while
+ * the certificate names the site. The response is never decompressed. No compression is requested, and a body
+ * that is compressed anyway is used as it is. */
+#include "monitor/check/types/common/curl_loop.h"
+#include "monitor/check/types/http/digest.h"
+#include "monitor/check/types/http/evaluate.h"
+#include "monitor/check/types/common/pattern_cache.h"
+
+#include "base/compat/curl_compat.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REDIRECTS_MAX 5L
+
+struct probe {
+        struct curl_loop *loop;
+        const struct check_http *check;
+        CURL *easy;
+        struct curl_slist *headers, *connect_to;
+        size_t header_bytes;
+        int status;    /* Status of the latest response. */
+        bool switched; /* The server has switched protocols (status 101), as requested. */
+        size_t body_bytes;
+        bool enough;        /* The rest of the body is not needed. */
+        char *body;         /* Kept only if the check has an `expect` pattern. */
+        EVP_MD_CTX *digest; /* Digest of the whole body, or NULL if the check has none. */
+        char error[CURL_ERROR_SIZE];
+        probe_done_fn *on_done;
+        void *user;
+};
+
+static void probe_free(struct probe *p)
+{
+        curl_loop_return(p->loop, p->easy);
+        curl_slist_free_all(p->headers);
+        curl_slist_free_all(p->connect_to);
+        EVP_MD_CTX_free(p->digest);
+        free(p->body);
+        free(p);
+}
+
+static void judge_answer(struct probe *p, struct ending *e)
+{
+        long status = 0, version = 0;
+
+        curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
+        curl_easy_getinfo(p->easy, CURLINFO_HTTP_VERSION, &version);
+        http_judge(p->check, (int)status, p->body, p->body_bytes, e);
+        if (e->reason == REASON_WORKS && p->digest != NULL)
+                http_digest_judge(p->digest, p->check->digest, e);
+        if (e->reason == REASON_WORKS && p->check->version == HTTP_VERSION_2 &&
+            version != CURL_HTTP_VERSION_2) {
+                e->reason = REASON_MISMATCH;
+                ending_say(e, "the server did not use HTTP/2");
+        }
+}
+
+/* Returns true if libcurl aborted the transfer because on_body() had received enough of the body. */
+static bool stopped_by_us(const struct probe *p, CURLcode code)
+{
+        return code == CURLE_WRITE_ERROR && p->enough;
+}
+
+static void on_over(void *user, CURL *easy, CURLcode code)
+{
+        struct probe *p = user;
+        probe_done_fn *on_done = p->on_done;
+        void *look = p->user;
+        struct ending ending = {0};
+
+        if (code == CURLE_OK || p->switched || stopped_by_us(p, code)) {
+                judge_answer(p, &ending);
+        } else if (code == CURLE_WRITE_ERROR && p->header_bytes > HTTP_HEADERS_MAX) {
+                ending.reason = REASON_BAD_ANSWER;
+                ending_say(&ending, "the HTTP response has more than 64 KiB of headers");
+        } else if (code == CURLE_WRITE_ERROR) {
+                ending.reason = REASON_LOCAL;
+                ending.detail = ENOMEM;
+        } else {
+                curl_ending(easy, code, p->error, &ending);
+        }
+        probe_free(p);
+        on_done(look, &ending);
+}
+
+static size_t on_header(char *bytes, size_t size, size_t n, void *user)
+{
+        struct probe *p = user;
+
+        p->header_bytes += size * n;
+        if (n >= 12 && strncmp(bytes, "HTTP/1.", 7) == 0)
+                p->status = atoi(bytes + 9);
+        p->switched = p->status == 101 && bytes[0] == '\r'; /* An empty line ends the headers. */
+        return p->header_bytes > HTTP_HEADERS_MAX || p->switched ? 0 : size * n;
+}
+
+static size_t on_body(char *bytes, size_t size, size_t n, void *user)
+{
+        struct probe *p = user;
+        size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
+        size_t take = n < room ? n : room;
+
+        if (p->digest != NULL && EVP_DigestUpdate(p->digest, bytes, n) != 1)
+                return 0;
+        if (p->check->expect != NULL) {
+                if (p->body == NULL)
+                        p->body = malloc(HTTP_BODY_MAX + 1);
+                if (p->body == NULL)
+                        return 0;
+                memcpy(p->body + p->body_bytes, bytes, take);
+        }
+        p->body_bytes += take;
+        if (p->body != NULL)
+                /* regexec(3) requires a terminating NUL, even with REG_STARTEND. */
+                p->body[p->body_bytes] = '\0';
+        p->enough = p->digest == NULL && http_body_is_enough(p->check, p->body, before, p->body_bytes);
+        return p->enough ? 0 : n;
+}
+
+static bool add_header(struct probe *p, const char *line)
+{
+        struct curl_slist *list = curl_slist_append(p->headers, line);
+
+        if (list == NULL)
+                return false;
+        p->headers = list;
+        return true;
+}
+
+static bool set_headers(struct probe *p)
+{
+        char host[160];
+
+        if (p->check->host != NULL) {
+                snprintf(host, sizeof(host), "Host: %s", p->check->host);
+                if (!add_header(p, host))
+                        return false;
+        }
+        for (char **h = p->check->header; h != NULL && *h != NULL; h++)
+                if (!add_header(p, *h))
+                        return false;
+        curl_easy_setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
+        return true;
+}
+
+static long curl_version_of(const struct check_http *check)
+{
+        if (check->version == HTTP_VERSION_1_1)
+                return CURL_HTTP_VERSION_1_1;
+        return strncmp(check->url, "https:", 6) == 0 ? CURL_HTTP_VERSION_2TLS
+                                                     : CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE;
+}
+
+static void set_options(struct probe *p)
+{
+        static const char *const methods[] = {"GET", "HEAD", "OPTIONS"};
+        CURL *e = p->easy;
+
+        curl_easy_setopt(e, CURLOPT_URL, p->check->url);
+        curl_easy_setopt(e, CURLOPT_ERRORBUFFER, p->error);
+        curl_easy_setopt(e, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(e, CURL_OPTION_REDIR_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, p->check->redirect == HTTP_REDIRECT_FOLLOW ? 1L : 0L);
+        curl_easy_setopt(e, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
+        /* Enable cookies, because some portals set a cookie in a redirect and expect it in the next request.
+         * Clear them first, so that each probe starts without cookies. */
+        curl_easy_setopt(e, CURLOPT_COOKIEFILE, "");
+        curl_easy_setopt(e, CURLOPT_COOKIELIST, "ALL");
+        curl_easy_setopt(e, CURLOPT_HTTP_VERSION, curl_version_of(p->check));
+        if (p->check->method == METHOD_POST || p->check->body != NULL)
+                curl_easy_setopt(e, CURLOPT_POSTFIELDS, p->check->body != NULL ? p->check->body : "");
+        else if (p->check->method == METHOD_HEAD)
+                curl_easy_setopt(e, CURLOPT_NOBODY, 1L);
+        else if (p->check->method != METHOD_GET)
+                curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, methods[p->check->method]);
+        curl_set_trust(e, p->check->verify, p->check->ca);
+        if (p->check->certificate != NULL) {
+                curl_easy_setopt(e, CURLOPT_SSLCERT, p->check->certificate);
+                curl_easy_setopt(e, CURLOPT_SSLKEY,
+                                 p->check->key != NULL ? p->check->key : p->check->certificate);
+        }
+        curl_easy_setopt(e, CURLOPT_USERAGENT, "haven-checker");
+        curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_header);
+        curl_easy_setopt(e, CURLOPT_HEADERDATA, p);
+        curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_body);
+        curl_easy_setopt(e, CURLOPT_WRITEDATA, p);
+}
+
+static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
+                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+{
+        struct probe *p = calloc(1, sizeof(*p));
+        int r = -ENOMEM;
+
+        if (p == NULL)
+                return -ENOMEM;
+        p->loop = shared;
+        p->check = &check->http;
+        p->on_done = on_done;
+        p->user = user;
+        p->easy = curl_loop_borrow(p->loop);
+        if (p->easy != NULL && set_headers(p)) {
+                set_options(p);
+                p->connect_to = curl_set_ends(p->easy, &check->source, &check->ip);
+                r = p->check->digest != NULL ? http_digest_begin(p->check->digest, &p->digest) : 0;
+        }
+        if (r == 0)
+                r = curl_loop_begin(p->loop, p->easy, on_over, p);
+        if (r != 0) {
+                probe_free(p);
+                return r;
+        }
+        *ret_probe = p;
+        return 0;
+}
+
+static void cut(struct probe *p, struct ending *ret_ending)
+{
+        ret_ending->reason = curl_progress(p->easy);
+        probe_free(p);
+}
+
+PROBE_EXPORT extern const struct probe_kind probe_http;
+const struct probe_kind probe_http = {
+        .open = curl_room_open, .close = curl_room_close, .begin = begin, .cut = cut};

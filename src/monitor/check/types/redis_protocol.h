@@ -1,0 +1,29 @@
+/* Encodes the request of a `redis` check (an optional AUTH, then PING) and parses the response. The protocol
+ * is RESP2: https://redis.io/docs/reference/protocol-spec/. These functions do no I/O and allocate
+ * nothing. */
+#pragma once
+
+#include "monitor/check/probe.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Buffer size for one response line. The expected responses are rarely longer than 80 bytes. */
+#define REDIS_LINE_MAX 512
+
+/* Buffer size for the request. It is sufficient because the user name and the password have at most 127 bytes
+ * each. */
+#define REDIS_REQUEST_MAX 1024
+
+/* Writes the request and returns its length. */
+size_t redis_request_write(const struct check_login *login, char text[static REDIS_REQUEST_MAX]);
+
+struct redis_answer {
+        bool login; /* The response to AUTH is still expected. */
+        char line[REDIS_LINE_MAX];
+        size_t n;
+};
+
+/* Parses the next bytes of the response. Returns true when the result is in `ret_ending`; nothing more needs
+ * to be read then. */
+bool redis_answer_read(struct redis_answer *a, const char *bytes, size_t n, struct ending *ret_ending);

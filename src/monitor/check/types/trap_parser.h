@@ -1,0 +1,22 @@
+/* Parses a trap of mon(8), which is a datagram in which a program reports the status of a service.
+ *
+ * A trap consists of lines of the form tag=value. A value may be enclosed in single quotes, and \hh in a
+ * value is a byte given by two hexadecimal digits. */
+#pragma once
+
+#include "monitor/check/reason.h"
+
+#include <stddef.h>
+
+#define TRAP_NAME 128 /* Buffer size for a name, including the terminating NUL. */
+
+struct trap {
+        char group[TRAP_NAME], service[TRAP_NAME];
+        char user[TRAP_NAME], password[TRAP_NAME]; /* Empty if absent. */
+        int status;              /* Like the exit status of a mon monitor: 0 means success. */
+        char summary[SAID_TEXT]; /* The first line of the summary. May contain any byte except NUL. */
+};
+
+/* Returns 0, or -EBADMSG if the group, the service or a valid status is missing, or a name is too long.
+ * Unknown tags are ignored. */
+int trap_read(const char *bytes, size_t n, struct trap *ret_trap);

@@ -1,0 +1,38 @@
+/* Encodes and decodes the record of a node's or a group's health check result, for haven-core. */
+
+/* Encodes and decodes the records in which nodes share the results of their health checks. */
+#include "monitor/watch/check_record.h"
+
+#include "base/bytes.h"
+
+#define VERSION 1
+
+size_t check_record_encode(const struct check_record *r, uint8_t bytes[static CHECK_RECORD_MAX])
+{
+        struct writer w;
+
+        writer_init(&w, bytes, CHECK_RECORD_MAX);
+        put_u8(&w, VERSION);
+        put_u64(&w, r->boot);
+        put_u32(&w, r->core);
+        put_u8(&w, r->up);
+        put_u8(&w, r->reason);
+        put_u64(&w, (uint64_t)r->since_us);
+        put_text(&w, r->text);
+        return (size_t)(w.at - bytes);
+}
+
+bool check_record_decode(const uint8_t *bytes, size_t n, struct check_record *ret_record)
+{
+        struct reader r;
+
+        reader_init(&r, bytes, n);
+        uint8_t version = get_u8(&r);
+        ret_record->boot = get_u64(&r);
+        ret_record->core = get_u32(&r);
+        ret_record->up = get_u8(&r) != 0;
+        ret_record->reason = get_u8(&r);
+        ret_record->since_us = (int64_t)get_u64(&r);
+        get_text(&r, ret_record->text, sizeof(ret_record->text));
+        return !r.failed && version == VERSION && ret_record->since_us >= 0;
+}

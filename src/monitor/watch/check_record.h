@@ -1,0 +1,26 @@
+/* The result of a node's or a group's health check, as a record in the replicated alert state. Used by
+ * daemon/core/monitoring/check_results.c. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define CHECK_RECORD_TEXT 256
+#define CHECK_RECORD_MAX  (32 + CHECK_RECORD_TEXT)
+
+struct check_record {
+        /* `boot` and `core` identify the incarnation that wrote the record. The record is valid only for that
+         * incarnation. */
+        uint64_t boot;
+        uint32_t core;
+        bool up;
+        uint8_t reason;   /* used only to detect that `text` is outdated */
+        int64_t since_us; /* wall-clock time at which the result began */
+        char text[CHECK_RECORD_TEXT];
+};
+
+/* Encodes the record into `bytes`, and returns its length. */
+size_t check_record_encode(const struct check_record *r, uint8_t bytes[static CHECK_RECORD_MAX]);
+/* Decodes a record. Returns false if it is damaged or has an unknown version. */
+bool check_record_decode(const uint8_t *bytes, size_t n, struct check_record *ret_record);

@@ -1,0 +1,106 @@
+/* Periodically checks whether another host replies for a virtual IP, so that the conflict is known before it
+ * blocks a failover.
+ *
+ * The active node must get no reply for its address. A standby node must get replies only from the MAC
+ * addresses that also reply for the active node's own address. While the group is stopped, no node may get a
+ * reply. */
+#include "net/address/address.h"
+
+#include "base/text.h"
+
+#define CHECK_INTERVAL_S  20
+#define CHECKS_PER_SECOND 24 /* With many addresses, the interval grows to keep this rate. */
+/* A conflict is reported only if it is seen in this many consecutive rounds. While a group moves, this node
+ * can briefly be wrong about which node is active, and so mistake that node's reply for a conflict. */
+#define ROUNDS_TO_CONFIRM 3
+#define RESULT_MAX_AGE    span_s(50)
+
+void address_skip_probe(struct address *a, bool skip)
+{
+        a->skip_probe = skip;
+        if (skip)
+                a->conflict = (struct conflict){0};
+}
+
+void address_set_role(struct address *a, const struct address_role *role)
+{
+        if (role->holder != a->role.holder || !ip_equal(&role->peer, &a->role.peer)) {
+                a->conflict.asked = false;
+                if (a->conflict.rounds < ROUNDS_TO_CONFIRM)
+                        a->conflict.rounds = 0;
+        }
+        a->role = *role;
+}
+
+void conflict_ask(struct address *a, instant now)
+{
+        struct conflict *c = &a->conflict;
+        enum address_holder holder = a->role.holder;
+
+        if (a->skip_probe || !a->segment || !a->carrier || holder == HOLDER_UNKNOWN ||
+            address_is_held(a) != (holder == HOLDER_SELF) || !instant_reached(now, c->due))
+                return;
+        /* Only the active node may send the request without a source address. To other hosts, such a request
+         * looks like a duplicate address probe. If a standby node sent one, it could delay a node that is
+         * about to add the address. */
+        c->asked = (holder != HOLDER_PEER || segment_add(a->segment, &a->role.peer, false)) &&
+                   segment_add(a->segment, &a->ip, holder == HOLDER_SELF);
+}
+
+static bool has_mac(const struct query *q, struct mac mac)
+{
+        for (size_t i = 0; q && i < q->mac_count; i++)
+                if (mac_equal(q->mac[i], mac))
+                        return true;
+        return false;
+}
+
+void conflict_evaluate(struct address *a, instant now)
+{
+        struct conflict *c = &a->conflict;
+        const struct query *q = c->asked && a->segment ? segment_query(a->segment, &a->ip) : NULL;
+        int64_t interval_s = (int64_t)a->takeover->floating.count / CHECKS_PER_SECOND;
+        const struct mac *other = NULL;
+
+        c->asked = false;
+        if (!q)
+                return;
+        const struct query *peer =
+                a->role.holder == HOLDER_PEER ? segment_query(a->segment, &a->role.peer) : NULL;
+        bool comparable = a->role.holder != HOLDER_PEER || (peer && peer->mac_count > 0);
+        for (size_t i = 0; comparable && i < q->mac_count; i++)
+                if (!has_mac(peer, q->mac[i]) &&
+                    !(peer && a->vmac.wanted && mac_equal(q->mac[i], a->vmac.mac)))
+                        other = &q->mac[i];
+        c->rounds = other ? c->rounds + 1 : 0;
+        if (other) {
+                c->mac = *other;
+                c->seen_at = now;
+        }
+        if (!other || c->rounds >= ROUNDS_TO_CONFIRM)
+                c->due = instant_add(now,
+                                     span_s(interval_s > CHECK_INTERVAL_S ? interval_s : CHECK_INTERVAL_S));
+}
+
+void conflict_confirm(struct address *a, struct mac mac, instant now)
+{
+        a->conflict = (struct conflict){.rounds = ROUNDS_TO_CONFIRM, .mac = mac, .seen_at = now};
+}
+
+bool conflict_is_repeated(const struct address *a, const struct heard *heard)
+{
+        return a->conflict.asked && a->conflict.rounds > 0 && mac_equal(a->conflict.mac, heard->mac);
+}
+
+void conflict_describe(const struct address *a, char text[static SURVEY_TEXT])
+{
+        const struct conflict *c = &a->conflict;
+        char ip[IP_TEXT], mac[MAC_TEXT];
+
+        if (c->rounds >= ROUNDS_TO_CONFIRM &&
+            instant_before(instant_now(), instant_add(c->seen_at, RESULT_MAX_AGE)))
+                text_format(
+                        text, SURVEY_TEXT,
+                        "the host with MAC address %s, which is not the active node, replies for %s on %s; while it replies, no node can take the address over",
+                        mac_format(c->mac, mac), ip_format(&a->ip, ip), a->device);
+}

@@ -1,0 +1,45 @@
+/* The thread that does the slow work of attaching the lease filter, which the event loop must not wait for.
+ *
+ * The thread attaches the filter through TCX (tcx.h), and then removes the filter's clsact form, so that the
+ * qdiscs of the interface are left to other software. It also keeps the filter ahead of the TCX programs of
+ * other software, which could accept packets that the filter must drop. The kernel sends no notification when
+ * a TCX program is attached or detached, so the thread polls. */
+#pragma once
+
+#include "net/address/lease_gate/hook.h"
+
+struct gate_ahead;
+
+/* Starts the thread. The descriptors in `program` are duplicated; they may be -1 if the thread is only to
+ * detach the filter. Without `tcx_only`, the filter stays in clsact, and is added to TCX only where other
+ * software uses TCX. Returns 0 or a negative errno. */
+int gate_ahead_new(uint32_t instance, const int program[static GATE_WAYS], bool tcx_only,
+                   struct gate_ahead **ret_ahead);
+/* Stops the thread, and waits until it has finished with its current interface. Attached programs stay in the
+ * kernel. Accepts NULL. */
+void gate_ahead_free(struct gate_ahead *g);
+
+#define GATE_AHEAD_PENDING 1
+#define GATE_AHEAD_TEXT    128
+
+struct gate_ahead_list {
+        /* An interface on which another program still runs first, or 0, and an explanation. */
+        unsigned beaten;
+        char text[GATE_AHEAD_TEXT];
+        size_t count;
+        struct gate_ahead_link {
+                unsigned ifindex;
+                bool wanted; /* If false, the thread detaches the filter. */
+                int result;  /* GATE_AHEAD_PENDING, 0, or the negative errno of attaching the filter. */
+                bool tidy;   /* The thread has nothing to detach. */
+        } link[];
+};
+
+/* Returns an empty list with room for `count` interfaces, or NULL. */
+struct gate_ahead_list *gate_ahead_list_new(size_t count);
+/* Sets the interfaces to work on, which should be all of them, the most urgent first. Takes ownership of
+ * `list`. */
+void gate_ahead_watch(struct gate_ahead *g, struct gate_ahead_list *list);
+/* Returns a copy of the list with the thread's results, or NULL if they have not changed since the last call.
+ * The caller frees the copy. */
+struct gate_ahead_list *gate_ahead_results(struct gate_ahead *g);

@@ -1,0 +1,156 @@
+/* Sends the requests of the periodic network checks (reachability.c, conflict.c), and records which hosts reply. */
+#include "net/address/neighbor/segment.h"
+
+#include "net/address/address.h"
+#include "net/address/neighbor/socket.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The packet limit for one segment_receive(). It is high because, while a thousand addresses are being
+ * verified, the gateway's replies for them arrive here too. */
+#define RECEIVE_MAX 2048
+
+struct segment *segment_get(struct segment **list, unsigned ifindex, sa_family_t family)
+{
+        struct segment *s = *list;
+
+        while (s && (s->ifindex != ifindex || s->family != family))
+                s = s->next;
+        if (s || !(s = malloc(sizeof(*s))))
+                return s;
+        *s = (struct segment){.next = *list,
+                              .ifindex = ifindex,
+                              .family = family,
+                              .fd = -1,
+                              .gateway_due = INSTANT_LONG_AGO};
+        *list = s;
+        return s;
+}
+
+void segment_sweep(struct segment **list)
+{
+        while (*list) {
+                struct segment *s = *list;
+                if (s->used) {
+                        s->used = false;
+                        list = &s->next;
+                        continue;
+                }
+                *list = s->next;
+                if (s->fd >= 0)
+                        close(s->fd);
+                free(s);
+        }
+}
+
+struct query *segment_query(struct segment *s, const struct ip *ip)
+{
+        for (size_t i = 0; i < s->count; i++)
+                if (ip_equal(&s->query[i].ip, ip))
+                        return &s->query[i];
+        return NULL;
+}
+
+bool segment_add(struct segment *s, const struct ip *ip, bool anonymous)
+{
+        if (segment_query(s, ip))
+                return true;
+        if (s->count == FILTER_MOST)
+                return false;
+        s->query[s->count++] = (struct query){.ip = *ip, .anonymous = anonymous};
+        return true;
+}
+
+/* Returns the node's own address on the interface, preferably in the network of `target`, or NULL. */
+static const struct local_address *source_for(const struct segment *s, struct takeover *t,
+                                              const struct ip *target)
+{
+        const struct locals *all = &t->interfaces.addresses;
+        const struct local_address *other = NULL;
+
+        for (size_t i = 0; i < all->count; i++) {
+                const struct local_address *a = &all->list[i];
+                if (a->floats || a->ifindex != s->ifindex || a->ip.family != s->family ||
+                    takeover_floats(t, &a->ip))
+                        continue;
+                if (ip_same_network(&a->ip, target, a->prefix))
+                        return a;
+                if (!other || ip_is_link_local(&a->ip))
+                        other = a;
+        }
+        return other;
+}
+
+/* Sends one request. A request that cannot be queued counts as lost, like one that the network drops. */
+static void send_query(const struct segment *s, struct takeover *t, struct mac own, const struct query *q)
+{
+        const struct local_address *source = source_for(s, t, &q->ip);
+
+        if (source)
+                wire_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
+        /* If the node has no address in the target's network, also send the request without a source address.
+         * Both forms are needed: some routers ignore a request from outside their network, and others ignore
+         * one without a source. */
+        if (q->anonymous && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
+                wire_request(t->sender, s->ifindex, own, NULL, &q->ip);
+}
+
+static int listen_for_replies(struct segment *s)
+{
+        const struct filter_set none = {0};
+        struct filter_set senders = {.count = s->count};
+
+        if (s->fd < 0) {
+                int fd = said_open(s->family, s->ifindex);
+                if (fd < 0)
+                        return fd;
+                s->fd = fd;
+        }
+        for (size_t i = 0; i < s->count; i++)
+                senders.one[i] = filter_number(&s->query[i].ip);
+        s->listening = s->count > 0;
+        return filter_attach(s->fd, s->family, &senders, &none);
+}
+
+void segment_send(struct segment *s, struct takeover *t)
+{
+        const struct link *link = interfaces_by_index(&t->interfaces, s->ifindex);
+
+        if (!link || (s->count == 0 && !s->listening))
+                return;
+        s->error = listen_for_replies(s);
+        for (size_t i = 0; !s->error && i < s->count; i++)
+                send_query(s, t, link->mac, &s->query[i]);
+}
+
+static void record_reply(struct segment *s, const struct takeover *t, const struct said *said)
+{
+        bool ipv4 = s->family == AF_INET, has_mac = ipv4 || said->ndp.has_mac;
+        struct mac mac = ipv4 ? said->arp.sender_mac : said->ndp.mac;
+        struct query *q = segment_query(s, &said->of);
+
+        if (!q || (ipv4 ? said->arp.operation != ARP_REPLY : said->ndp.type != NDP_ADVERTISEMENT))
+                return;
+        if (has_mac && interfaces_own_mac(&t->interfaces, mac))
+                return; /* The reply is from another interface of this node on the same network. */
+        q->answered = true;
+        for (size_t i = 0; has_mac && i < q->mac_count; i++)
+                has_mac = !mac_equal(q->mac[i], mac);
+        if (has_mac && q->mac_count < QUERY_MACS)
+                q->mac[q->mac_count++] = mac;
+}
+
+void segment_receive(struct segment *s, const struct takeover *t)
+{
+        struct said said;
+
+        for (int i = 0; s->listening && i < RECEIVE_MAX; i++) {
+                int r = said_receive(s->fd, s->family, &said);
+                if (r == -EAGAIN)
+                        break;
+                if (r == 1)
+                        record_reply(s, t, &said);
+        }
+}

@@ -1,0 +1,125 @@
+/* Opens the sockets for ARP and neighbor discovery, and decodes the packets that arrive on them. */
+#include "net/address/neighbor/socket.h"
+
+#include "net/address/neighbor/socket_filter.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <linux/if_packet.h>
+#include <net/ethernet.h>
+#include <netinet/icmp6.h>
+#include <string.h>
+#include <unistd.h>
+
+#define ARP_ROOM 64
+/* Larger than any supported neighbor message. Longer ones are truncated and then rejected. */
+#define NDP_ROOM 512
+/* The receive buffer size, enough for the replies for thousands of addresses. */
+#define BUFFER (4 << 20)
+
+static int bind_arp(int fd, unsigned ifindex)
+{
+        struct sockaddr_ll here = {
+                .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)ifindex};
+        const int on = 1;
+
+        /* This node's own packets for a thousand addresses would fill the buffer and crowd out the replies.
+         * On kernels without this option, receive_arp() skips them. */
+        setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &on, sizeof(on));
+        return bind(fd, (struct sockaddr *)&here, sizeof(here)) == -1 ? -errno : 0;
+}
+
+static int bind_ndp(int fd, unsigned ifindex)
+{
+        struct icmp6_filter types;
+        const int on = 1;
+
+        ICMP6_FILTER_SETBLOCKALL(&types);
+        ICMP6_FILTER_SETPASS(NDP_SOLICITATION, &types);
+        ICMP6_FILTER_SETPASS(NDP_ADVERTISEMENT, &types);
+        if (setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &types, sizeof(types)) == -1 ||
+            setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof(on)) == -1 ||
+            setsockopt(fd, IPPROTO_IPV6, IPV6_RECVHOPLIMIT, &on, sizeof(on)) == -1 ||
+            setsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &ifindex, sizeof(ifindex)) == -1)
+                return -errno;
+        return 0;
+}
+
+/* IPv6 uses a raw socket, which sees only ICMPv6. A packet socket would run its filter on all IPv6 traffic of
+ * the machine. */
+int said_open(sa_family_t family, unsigned ifindex)
+{
+        const struct filter_set none = {0};
+        const int room = BUFFER, flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
+        int fd = family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | flags, 0)
+                                   : socket(AF_INET6, SOCK_RAW | flags, IPPROTO_ICMPV6);
+
+        if (fd == -1)
+                return -errno;
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &room, sizeof(room));
+        int error = filter_attach(fd, family, &none, &none);
+        if (error == 0)
+                error = family == AF_INET ? bind_arp(fd, ifindex) : bind_ndp(fd, ifindex);
+        if (error < 0) {
+                close(fd);
+                return error;
+        }
+        return fd;
+}
+
+static int receive_arp(int fd, struct said *said)
+{
+        uint8_t packet[ARP_ROOM];
+        struct sockaddr_ll from = {0};
+        socklen_t size = sizeof(from);
+        ssize_t n = recvfrom(fd, packet, sizeof(packet), 0, (struct sockaddr *)&from, &size);
+
+        if (n == -1)
+                return -errno;
+        if (from.sll_pkttype == PACKET_OUTGOING || arp_decode(packet, (size_t)n, &said->arp) < 0)
+                return 0;
+        said->of = said->arp.sender_ip;
+        said->to = said->arp.target_ip;
+        said->to_us = from.sll_pkttype == PACKET_HOST;
+        return 1;
+}
+
+static int receive_ndp(int fd, struct said *said)
+{
+        uint8_t packet[NDP_ROOM];
+        _Alignas(struct cmsghdr) char
+                control[CMSG_SPACE(sizeof(struct in6_pktinfo)) + CMSG_SPACE(sizeof(int))];
+        struct sockaddr_in6 from = {0};
+        struct iovec part = {.iov_base = packet, .iov_len = sizeof(packet)};
+        struct msghdr message = {.msg_name = &from,
+                                 .msg_namelen = sizeof(from),
+                                 .msg_iov = &part,
+                                 .msg_iovlen = 1,
+                                 .msg_control = control,
+                                 .msg_controllen = sizeof(control)};
+        int hop_limit = -1;
+        ssize_t n = recvmsg(fd, &message, 0);
+
+        if (n == -1)
+                return -errno;
+        said->to.family = AF_INET6;
+        for (struct cmsghdr *c = CMSG_FIRSTHDR(&message); c; c = CMSG_NXTHDR(&message, c)) {
+                if (c->cmsg_level != IPPROTO_IPV6)
+                        continue;
+                if (c->cmsg_type == IPV6_PKTINFO)
+                        memcpy(said->to.bytes, CMSG_DATA(c), sizeof(said->to.bytes));
+                else if (c->cmsg_type == IPV6_HOPLIMIT)
+                        memcpy(&hop_limit, CMSG_DATA(c), sizeof(hop_limit));
+        }
+        if (hop_limit != NDP_HOP_LIMIT || ndp_decode(packet, (size_t)n, &said->ndp) < 0)
+                return 0;
+        ip_from_sockaddr((struct sockaddr *)&from, &said->source);
+        said->of = said->ndp.target;
+        return 1;
+}
+
+int said_receive(int fd, sa_family_t family, struct said *ret_said)
+{
+        *ret_said = (struct said){0};
+        return family == AF_INET ? receive_arp(fd, ret_said) : receive_ndp(fd, ret_said);
+}

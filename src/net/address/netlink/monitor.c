@@ -1,0 +1,197 @@
+/* Receives rtnetlink notifications in haven-core's event loop, and rereads all tables if notifications were
+ * lost. */
+#include "net/address/netlink/monitor.h"
+
+#include "base/log.h"
+#include "base/poll.h"
+
+#include <errno.h>
+#include <linux/rtnetlink.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A link message has 1 to 2 KiB, or more with many virtual functions. The kernel truncates a message that
+ * does not fit. */
+#define MESSAGE_ROOM 32768
+/* The size of the socket buffer. It is large enough for the burst of notifications when a routing daemon or
+ * container engine restarts. An overflow would force all tables to be read again. */
+#define QUEUE_SIZE (1024 * 1024)
+
+/* The delay before rereading a table whose dump failed or was inconsistent. */
+#define READ_AGAIN_MS 1000
+
+struct watch {
+        uv_poll_t poll;
+        uv_timer_t again;
+        int handles; /* The number of handles that are not closed yet. */
+        struct mnl_socket *socket;
+        struct netlink *requests;
+        struct interfaces *tables;
+        watch_change_fn *on_change;
+        void *user;
+};
+
+/* Dumps one table into `fresh`. An inconsistent dump (-EAGAIN) is accepted for now and sets `*ret_again`; the
+ * queued notifications will remove any stale entries. */
+static int read_table(struct watch *w, uint16_t type, struct interfaces *fresh, bool *ret_again)
+{
+        int r = netlink_dump(w->requests, type, interfaces_collect, fresh);
+
+        if (r != -EAGAIN)
+                return r;
+        *ret_again = true;
+        return 0;
+}
+
+static void on_again(uv_timer_t *timer);
+
+/* Reads all interfaces and addresses into new tables, which then replace the old ones. */
+static int read_all(struct watch *w)
+{
+        struct interfaces fresh = {0};
+        bool again = false;
+        int r = read_table(w, RTM_GETLINK, &fresh, &again);
+
+        if (r == 0)
+                r = read_table(w, RTM_GETADDR, &fresh, &again);
+        if (again || r < 0)
+                uv_timer_start(&w->again, on_again, READ_AGAIN_MS, 0);
+        if (r < 0) {
+                interfaces_free(&fresh);
+                return r;
+        }
+        fresh.changes += w->tables->changes;
+        fresh.own_changes += w->tables->own_changes + 1;
+        interfaces_free(w->tables);
+        *w->tables = fresh;
+        return 0;
+}
+
+static void read_lost(struct watch *w)
+{
+        int r = read_all(w);
+
+        if (r < 0)
+                log_warning(
+                        "cannot reload the list of network interfaces after missing some kernel (netlink) notifications (%s), so haven might not notice a lost link or a removed address; retrying in 1 s",
+                        strerror(-r));
+}
+
+static void on_again(uv_timer_t *timer)
+{
+        struct watch *w = timer->data;
+
+        read_lost(w);
+        w->on_change(w->user);
+}
+
+/* Applies one message. Returns 1 on success, 0 if none is waiting, or a negative errno. -ENOBUFS means that
+ * messages were lost. */
+static int receive(struct watch *w)
+{
+        char buffer[MESSAGE_ROOM];
+        ssize_t size = recv(mnl_socket_get_fd(w->socket), buffer, sizeof(buffer), MSG_DONTWAIT);
+
+        if (size == -1)
+                return errno == EAGAIN || errno == EINTR ? 0 : -errno;
+        if (mnl_cb_run(buffer, (size_t)size, 0, 0, interfaces_collect, w->tables) == MNL_CB_ERROR)
+                return -errno;
+        return 1;
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+        struct watch *w = poll->data;
+        const uint64_t before = w->tables->changes;
+        bool lost = status < 0;
+        int r;
+
+        while ((r = receive(w)) != 0)
+                if (r < 0) {
+                        lost = true;
+                        if (r != -ENOBUFS)
+                                break;
+                }
+        if (lost)
+                read_lost(w);
+        /* Keep polling after a socket error, because a buffer overrun is reported as one. */
+        poll_go_on(poll, status, UV_READABLE, on_readable);
+        /* Skip the callback if the tables are unchanged, as after a notification that only renews the
+         * lifetime of an address. */
+        if (lost || w->tables->changes != before)
+                w->on_change(w->user);
+}
+
+static int subscribe(struct watch *w)
+{
+        const int size = QUEUE_SIZE;
+
+        w->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (!w->socket)
+                return -errno;
+        if (mnl_socket_bind(w->socket, RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_TC,
+                            MNL_SOCKET_AUTOPID) == -1)
+                return -errno;
+        int fd = mnl_socket_get_fd(w->socket);
+        if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size)) == -1)
+                setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
+        return 0;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+        struct watch *w = handle->data;
+
+        if (--w->handles == 0)
+                free(w);
+}
+
+static int begin(struct watch *w, uv_loop_t *loop)
+{
+        int r = subscribe(w);
+
+        if (r == 0)
+                r = uv_poll_init(loop, &w->poll, mnl_socket_get_fd(w->socket));
+        if (r == 0) {
+                w->handles++;
+                r = uv_poll_start(&w->poll, UV_READABLE, on_readable);
+        }
+        return r == 0 ? read_all(w) : r;
+}
+
+int watch_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
+              watch_change_fn *on_change, void *user, struct watch **ret_watch)
+{
+        struct watch *w = calloc(1, sizeof(*w));
+        int r;
+
+        if (!w)
+                return -ENOMEM;
+        *w = (struct watch){.requests = requests, .tables = tables, .on_change = on_change, .user = user};
+        w->poll.data = w->again.data = w;
+        r = uv_timer_init(loop, &w->again);
+        if (r < 0) {
+                free(w);
+                return r;
+        }
+        w->handles = 1;
+        r = begin(w, loop);
+        if (r < 0) {
+                watch_free(w);
+                return r;
+        }
+        *ret_watch = w;
+        return 0;
+}
+
+void watch_free(struct watch *w)
+{
+        if (!w)
+                return;
+        if (w->handles > 1)
+                uv_close((uv_handle_t *)&w->poll, on_closed);
+        uv_close((uv_handle_t *)&w->again, on_closed);
+        if (w->socket)
+                mnl_socket_close(w->socket);
+        w->socket = NULL;
+}

@@ -1,0 +1,22 @@
+/* Keeps the tables of interfaces and addresses (interfaces.h) up to date from the kernel's rtnetlink
+ * notifications.
+ *
+ * `on_change` is called only after all queued notifications have been applied. The callback therefore sees
+ * the current state, not an intermediate one. */
+#pragma once
+
+#include "net/address/netlink/interfaces.h"
+#include "net/address/netlink/netlink.h"
+
+#include <uv.h>
+
+struct watch;
+typedef void watch_change_fn(void *user);
+
+/* Subscribes to the notifications, and only then reads the whole state through `requests`, so that no change
+ * is missed. `tables` and `requests` must outlive the result. Returns 0 or a negative errno. */
+int watch_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
+              watch_change_fn *on_change, void *user, struct watch **ret_watch);
+/* Frees `w`, after which `on_change` is not called again. The memory is released in a later iteration of the
+ * event loop. */
+void watch_free(struct watch *w);

@@ -1,0 +1,374 @@
+/* Sends rtnetlink requests with libmnl: address changes, table dumps, and gateway and neighbor lookups. Both
+ * haven-core and the supervisor use this file. */
+#include "net/address/netlink/netlink.h"
+
+#include <arpa/inet.h>
+#include <assert.h>
+#include <errno.h>
+#include <linux/if_addr.h>
+#include <linux/neighbour.h>
+#include <linux/netlink.h>
+#include <linux/rtnetlink.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+/* According to libmnl, each part of a dump fits in 8 KiB or one page, whichever is smaller. A larger buffer
+ * saves system calls. */
+#define REPLY_SIZE 32768
+/* The number of attempts to dump a table that changes while it is read. */
+#define DUMP_TRIES 5
+
+int netlink_open(struct netlink *n)
+{
+        int on = 1;
+
+        *n = (struct netlink){.socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC)};
+        if (!n->socket)
+                return -errno;
+        if (mnl_socket_bind(n->socket, 0, MNL_SOCKET_AUTOPID) == -1) {
+                int error = -errno;
+                netlink_close(n);
+                return error;
+        }
+        /* Errors are ignored. Without these options, old kernels echo the whole request and filter dumps
+         * less. */
+        mnl_socket_setsockopt(n->socket, NETLINK_CAP_ACK, &on, sizeof(on));
+        mnl_socket_setsockopt(n->socket, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
+        n->port = mnl_socket_get_portid(n->socket);
+        return 0;
+}
+
+void netlink_close(struct netlink *n)
+{
+        if (n->socket)
+                mnl_socket_close(n->socket);
+        n->socket = NULL;
+}
+
+struct nlmsghdr *netlink_begin(struct netlink *n, void *buffer, uint16_t type, uint16_t flags)
+{
+        struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
+
+        request->nlmsg_type = type;
+        request->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags);
+        request->nlmsg_seq = ++n->sequence;
+        return request;
+}
+
+struct answer {
+        mnl_cb_t on_message;
+        void *user;
+        bool over;
+        bool changed; /* The table changed during the dump, so entries might be missing. */
+        int error;    /* The first error from the kernel or from `on_message`. */
+};
+
+/* Returns the error code in an NLMSG_ERROR or NLMSG_DONE message. The latter carries any error that occurred
+ * during the dump. */
+static int error_in(const struct nlmsghdr *message)
+{
+        int error;
+
+        if (mnl_nlmsg_get_payload_len(message) < sizeof(error))
+                return 0;
+        memcpy(&error, mnl_nlmsg_get_payload(message), sizeof(error));
+        return error;
+}
+
+static void take_message(struct answer *answer, const struct nlmsghdr *message)
+{
+        answer->changed = answer->changed || message->nlmsg_flags & NLM_F_DUMP_INTR;
+        switch (message->nlmsg_type) {
+        case NLMSG_ERROR:
+        case NLMSG_DONE:
+                answer->over = true;
+                if (answer->error == 0)
+                        answer->error = error_in(message);
+                break;
+        case NLMSG_NOOP:
+        case NLMSG_OVERRUN: break;
+        default:
+                if (answer->error == 0 && answer->on_message &&
+                    answer->on_message(message, answer->user) == MNL_CB_ERROR)
+                        answer->error = -errno;
+        }
+}
+
+/* The reply is read to its end even after `on_message` has failed, because the kernel refuses a new dump
+ * while one is in progress. */
+int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
+{
+        struct answer answer = {.on_message = on_message, .user = user};
+        _Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
+
+        if (mnl_socket_sendto(n->socket, request, request->nlmsg_len) == -1)
+                return -errno;
+        while (!answer.over) {
+                ssize_t size = mnl_socket_recvfrom(n->socket, reply, sizeof(reply));
+                if (size == -1 && errno == EINTR)
+                        continue;
+                if (size == -1)
+                        return -errno;
+                const struct nlmsghdr *message = (struct nlmsghdr *)reply;
+                for (int left = (int)size; mnl_nlmsg_ok(message, left);
+                     message = mnl_nlmsg_next(message, &left))
+                        /* Skip replies to abandoned requests. */
+                        if (message->nlmsg_seq == request->nlmsg_seq)
+                                take_message(&answer, message);
+        }
+        return answer.error == 0 && answer.changed ? -EINTR : answer.error;
+}
+
+static void put_ip(struct nlmsghdr *request, uint16_t attribute, const struct ip *ip)
+{
+        mnl_attr_put(request, attribute, ip_size(ip), ip->bytes);
+}
+
+static void put_broadcast(struct nlmsghdr *request, const struct ip *ip, uint8_t prefix)
+{
+        uint32_t address;
+
+        if (ip->family != AF_INET || prefix == 0 || prefix > 30)
+                return; /* A /31 or /32 network has no broadcast address (RFC 3021). */
+        memcpy(&address, ip->bytes, sizeof(address));
+        mnl_attr_put_u32(request, IFA_BROADCAST, address | htonl(UINT32_MAX >> prefix));
+}
+
+static uint8_t scope_of(const struct ip *ip)
+{
+        if (ip->family == AF_INET && ip->bytes[0] == 127)
+                return RT_SCOPE_HOST;
+        return ip_is_link_local(ip) ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
+}
+
+int netlink_address_set(struct netlink *n, const struct netlink_address *a)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request =
+                netlink_begin(n, buffer, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE | NLM_F_ACK);
+        struct ifaddrmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+        struct ifa_cacheinfo lifetime = {.ifa_prefered = a->valid_s, .ifa_valid = a->valid_s};
+
+        /* Mark an IPv6 address as deprecated (RFC 4862 5.5.4), so that the kernel does not choose it as the
+         * source of outgoing connections. IPv4 prefers the oldest address instead (source_address.c). */
+        if (a->ip.family == AF_INET6)
+                lifetime.ifa_prefered = 0;
+        head->ifa_family = (uint8_t)a->ip.family;
+        head->ifa_prefixlen = a->prefix;
+        head->ifa_scope = a->passive && a->ip.family == AF_INET ? RT_SCOPE_HOST : scope_of(&a->ip);
+        head->ifa_index = a->ifindex;
+        put_ip(request, IFA_LOCAL, &a->ip);
+        put_ip(request, IFA_ADDRESS, &a->ip);
+        if (a->broadcast.family == AF_INET)
+                put_ip(request, IFA_BROADCAST, &a->broadcast);
+        else
+                put_broadcast(request, &a->ip, a->prefix);
+        if (a->metric)
+                mnl_attr_put_u32(request, IFA_RT_PRIORITY, a->metric);
+        if (a->label)
+                mnl_attr_put_strz(request, IFA_LABEL, a->label);
+        mnl_attr_put_u32(request, IFA_FLAGS,
+                         (a->ip.family == AF_INET6 ? IFA_F_NODAD : 0u) |
+                                 (a->no_route ? IFA_F_NOPREFIXROUTE : 0u));
+        mnl_attr_put(request, IFA_CACHEINFO, sizeof(lifetime), &lifetime);
+        return netlink_run(n, request, NULL, NULL);
+}
+
+int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefix, unsigned ifindex)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_DELADDR, NLM_F_ACK);
+        struct ifaddrmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+        head->ifa_family = (uint8_t)ip->family;
+        head->ifa_prefixlen = prefix;
+        head->ifa_index = ifindex;
+        put_ip(request, IFA_LOCAL, ip);
+        put_ip(request, IFA_ADDRESS, ip);
+        return netlink_run(n, request, NULL, NULL);
+}
+
+struct kept {
+        char *bytes;
+        size_t size, room;
+};
+
+static int keep(const struct nlmsghdr *message, void *user)
+{
+        struct kept *kept = user;
+        size_t size = NLMSG_ALIGN(message->nlmsg_len);
+
+        if (kept->size + size > kept->room) {
+                size_t room = 2 * kept->room + REPLY_SIZE;
+                char *bytes = realloc(kept->bytes, room);
+                if (!bytes)
+                        return MNL_CB_ERROR;
+                kept->bytes = bytes;
+                kept->room = room;
+        }
+        assert(kept->bytes);
+        memcpy(kept->bytes + kept->size, message, message->nlmsg_len);
+        kept->size += size;
+        return MNL_CB_OK;
+}
+
+static int dump_once(struct netlink *n, uint16_t type, struct kept *kept)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, type, NLM_F_DUMP);
+
+        if (type == RTM_GETLINK)
+                mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
+        else
+                mnl_nlmsg_put_extra_header(request, sizeof(struct ifaddrmsg));
+        return netlink_run(n, request, keep, kept);
+}
+
+int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *user)
+{
+        struct kept kept = {0};
+        int error = -EINTR;
+        size_t from = 0;
+
+        for (int i = 0; i < DUMP_TRIES && error == -EINTR; i++) {
+                from = kept.size;
+                error = dump_once(n, type, &kept);
+        }
+        if (error == -EINTR) {
+                error = -EAGAIN;
+                from = 0; /* Use all attempts, because one can have an entry that another lacks. */
+        }
+        for (size_t at = from; (error == 0 || error == -EAGAIN) && at < kept.size;) {
+                const struct nlmsghdr *message = (const struct nlmsghdr *)(kept.bytes + at);
+                if (on_message(message, user) == MNL_CB_ERROR)
+                        error = -errno;
+                at += NLMSG_ALIGN(message->nlmsg_len);
+        }
+        free(kept.bytes);
+        return error;
+}
+
+struct next_hop {
+        struct ip gateway; /* The family is 0 if the route has no gateway. */
+        unsigned ifindex;
+};
+
+static int on_route(const struct nlmsghdr *message, void *user)
+{
+        struct next_hop *hop = user;
+        const struct rtmsg *head = mnl_nlmsg_get_payload(message);
+        const struct nlattr *attribute;
+
+        mnl_attr_for_each(attribute, message, sizeof(*head))
+        {
+                if (mnl_attr_get_type(attribute) == RTA_OIF && head->rtm_type == RTN_UNICAST &&
+                    mnl_attr_validate(attribute, MNL_TYPE_U32) == 0)
+                        hop->ifindex = mnl_attr_get_u32(attribute);
+                if (mnl_attr_get_type(attribute) != RTA_GATEWAY)
+                        continue;
+                struct ip ip = {.family = head->rtm_family};
+                if (mnl_attr_get_payload_len(attribute) != ip_size(&ip))
+                        continue;
+                memcpy(ip.bytes, mnl_attr_get_payload(attribute), ip_size(&ip));
+                hop->gateway = ip;
+        }
+        return MNL_CB_OK;
+}
+
+/* Finds the default route on the interface, or on any interface if `ifindex` is 0. */
+static int default_route(struct netlink *n, sa_family_t family, unsigned ifindex, struct next_hop *ret_hop)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_GETROUTE, NLM_F_ACK);
+        struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+        struct ip far;
+
+        /* Look up the route to one remote address instead of dumping the table, which would take seconds with
+         * a full Internet table. The address belongs to a root name server, but nothing is sent to it. */
+        int r = ip_parse(family == AF_INET6 ? "2001:503:ba3e::2:30" : "198.41.0.4", &far);
+        assert(r == 0);
+        head->rtm_family = (uint8_t)family;
+        head->rtm_dst_len = (uint8_t)(ip_size(&far) * 8);
+        put_ip(request, RTA_DST, &far);
+        mnl_attr_put_u32(request, RTA_OIF, ifindex);
+        *ret_hop = (struct next_hop){0};
+        return netlink_run(n, request, on_route, ret_hop);
+}
+
+int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway)
+{
+        struct next_hop hop;
+        int r = default_route(n, family, ifindex, &hop);
+
+        if (r < 0)
+                return r;
+        if (hop.gateway.family == 0)
+                return -ENOENT;
+        *ret_gateway = hop.gateway;
+        return 0;
+}
+
+unsigned netlink_default_interface(struct netlink *n, sa_family_t family)
+{
+        struct next_hop hop;
+
+        return default_route(n, family, 0, &hop) < 0 ? 0 : hop.ifindex;
+}
+
+struct neighbour_list {
+        unsigned ifindex;
+        struct ip *list;
+        size_t n, max;
+        size_t fresh; /* The number of leading entries that were recently reachable. */
+};
+
+static void neighbour_put(struct neighbour_list *known, const struct ip *ip, bool fresh)
+{
+        if (fresh && known->fresh < known->max) {
+                if (known->n < known->max)
+                        known->n++;
+                memmove(known->list + known->fresh + 1, known->list + known->fresh,
+                        (known->n - known->fresh - 1) * sizeof(*known->list));
+                known->list[known->fresh++] = *ip;
+        } else if (!fresh && known->n < known->max) {
+                known->list[known->n++] = *ip;
+        }
+}
+
+static int on_neighbour(const struct nlmsghdr *message, void *user)
+{
+        struct neighbour_list *known = user;
+        const struct ndmsg *head = mnl_nlmsg_get_payload(message);
+        const uint16_t usable = NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT;
+        const struct nlattr *attribute;
+
+        if (message->nlmsg_type != RTM_NEWNEIGH || (unsigned)head->ndm_ifindex != known->ifindex ||
+            !(head->ndm_state & usable) || (head->ndm_flags & NTF_PROXY))
+                return MNL_CB_OK;
+        mnl_attr_for_each(attribute, message, sizeof(*head))
+        {
+                struct ip ip = {.family = head->ndm_family};
+                if (mnl_attr_get_type(attribute) != NDA_DST ||
+                    mnl_attr_get_payload_len(attribute) != ip_size(&ip))
+                        continue;
+                memcpy(ip.bytes, mnl_attr_get_payload(attribute), ip_size(&ip));
+                neighbour_put(known, &ip, head->ndm_state & NUD_REACHABLE);
+        }
+        return MNL_CB_OK;
+}
+
+size_t netlink_neighbours(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_list,
+                          size_t max)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_GETNEIGH, NLM_F_DUMP);
+        struct ndmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+        struct neighbour_list known = {.ifindex = ifindex, .list = ret_list, .max = max};
+
+        head->ndm_family = (uint8_t)family;
+        mnl_attr_put_u32(request, NDA_IFINDEX, ifindex);
+        /* Errors are ignored, because they only shorten the list. */
+        netlink_run(n, request, on_neighbour, &known);
+        return known.n;
+}

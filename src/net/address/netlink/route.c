@@ -1,0 +1,114 @@
+/* Adds and removes routes and policy rules through rtnetlink. All of them are tagged with haven's protocol
+ * number. */
+
+#include "net/address/netlink/netlink.h"
+
+#include <errno.h>
+#include <linux/fib_rules.h>
+#include <linux/rtnetlink.h>
+
+/* The routing protocol number that marks haven's routes and rules. The number is unused in Debian's
+ * /etc/iproute2/rt_protos and in the kernel's own list. */
+#define PROTOCOL_HAVEN 94
+
+/* The metric for an IPv6 route that specifies none. IPv6 merges routes with the same metric into one
+ * multipath route, and no other route gets this metric by default. */
+#define METRIC_FIRST_IPV6 1
+
+/* The priority of haven's policy rules. They must precede the rule for the main table (32766). The priority
+ * is given explicitly, because otherwise the kernel would add a duplicate each time the same rule is
+ * added. */
+#define RULE_PRIORITY 32000
+
+static void put_ip(struct nlmsghdr *request, uint16_t attribute, const struct ip *ip)
+{
+        mnl_attr_put(request, attribute, ip_size(ip), ip->bytes);
+}
+
+static int change_route(struct netlink *n, const struct netlink_route *r, uint16_t type, uint16_t flags)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, type, flags | NLM_F_ACK);
+        struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+        const struct route *way = &r->way;
+        bool ipv6 = way->to.family == AF_INET6;
+        uint32_t metric = way->metric == 0 && ipv6 ? METRIC_FIRST_IPV6 : way->metric;
+
+        head->rtm_family = (uint8_t)way->to.family;
+        head->rtm_dst_len = way->bits;
+        head->rtm_protocol = PROTOCOL_HAVEN;
+        head->rtm_scope = way->via.family || ipv6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
+        head->rtm_type = RTN_UNICAST;
+        if (way->bits > 0)
+                put_ip(request, RTA_DST, &way->to);
+        if (way->via.family)
+                put_ip(request, RTA_GATEWAY, &way->via);
+        put_ip(request, RTA_PREFSRC, &r->source);
+        mnl_attr_put_u32(request, RTA_OIF, r->ifindex);
+        mnl_attr_put_u32(request, RTA_TABLE, r->table ? r->table : RT_TABLE_MAIN);
+        if (metric)
+                mnl_attr_put_u32(request, RTA_PRIORITY, metric);
+        if (ipv6 && type == RTM_NEWROUTE && r->valid_s != NETLINK_FOREVER)
+                mnl_attr_put_u32(request, RTA_EXPIRES, r->valid_s);
+        return netlink_run(n, request, NULL, NULL);
+}
+
+int netlink_route_add(struct netlink *n, const struct netlink_route *r)
+{
+        /* An IPv6 route to its own source address outlives that address, but loses the source. Only replacing
+         * the route restores the source. */
+        bool replace = r->source.family == AF_INET6 && r->way.bits == 128 && ip_equal(&r->way.to, &r->source);
+
+        return change_route(n, r, RTM_NEWROUTE, NLM_F_CREATE | (replace ? NLM_F_REPLACE : 0));
+}
+
+int netlink_route_remove(struct netlink *n, const struct netlink_route *r)
+{
+        return change_route(n, r, RTM_DELROUTE, 0);
+}
+
+int netlink_route_flush(struct netlink *n, const struct ip *ip)
+{
+        int error;
+
+        do {
+                char buffer[NETLINK_REQUEST_SIZE];
+                struct nlmsghdr *request = netlink_begin(n, buffer, RTM_DELROUTE, NLM_F_ACK);
+                struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+                head->rtm_family = (uint8_t)ip->family;
+                head->rtm_dst_len = (uint8_t)(8 * ip_size(ip));
+                head->rtm_table = RT_TABLE_MAIN;
+                head->rtm_protocol = PROTOCOL_HAVEN;
+                head->rtm_scope = RT_SCOPE_NOWHERE; /* Matches any scope. */
+                put_ip(request, RTA_DST, ip);
+                error = netlink_run(n, request, NULL, NULL);
+        } while (error == 0);
+        return error == -ESRCH ? 0 : error;
+}
+
+static int change_rule(struct netlink *n, const struct ip *ip, uint32_t table, uint16_t type, uint16_t flags)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, type, flags | NLM_F_ACK);
+        struct fib_rule_hdr *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+        head->family = (uint8_t)ip->family;
+        head->src_len = (uint8_t)(8 * ip_size(ip));
+        head->action = FR_ACT_TO_TBL;
+        put_ip(request, FRA_SRC, ip);
+        mnl_attr_put_u32(request, FRA_TABLE, table);
+        mnl_attr_put_u32(request, FRA_PRIORITY, RULE_PRIORITY);
+        mnl_attr_put_u8(request, FRA_PROTOCOL, PROTOCOL_HAVEN);
+        return netlink_run(n, request, NULL, NULL);
+}
+
+int netlink_rule_add(struct netlink *n, const struct ip *ip, uint32_t table)
+{
+        return change_rule(n, ip, table, RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL);
+}
+
+int netlink_rule_remove(struct netlink *n, const struct ip *ip, uint32_t table)
+{
+        return change_rule(n, ip, table, RTM_DELRULE, 0);
+}

@@ -1,0 +1,48 @@
+/* Removes addresses from the kernel. This is a separate file so that the supervisor can link it from the
+ * static library without pulling in the event loop. */
+#include "net/address/remove.h"
+
+#include <errno.h>
+#include <linux/rtnetlink.h>
+
+static bool is_absent(int error)
+{
+        return error == -EADDRNOTAVAIL || error == -ENODEV;
+}
+
+static int remove_everywhere(struct removal *r, const struct ip *ip, uint8_t prefix)
+{
+        const struct local_address *a = NULL;
+
+        if (!r->read)
+                r->read_error = netlink_dump(&r->requests, RTM_GETADDR, interfaces_collect, &r->all);
+        r->read = true;
+        int error = r->read_error;
+        while ((a = locals_find(&r->all.addresses, ip, a)) != NULL) {
+                int failed = a->prefix == prefix
+                                     ? netlink_address_remove(&r->requests, ip, prefix, a->ifindex)
+                                     : 0;
+                if (failed < 0 && !is_absent(failed))
+                        error = failed; /* Continue with the other interfaces. */
+        }
+        return error;
+}
+
+int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned ifindex)
+{
+        int error = r->requests.socket ? 0 : netlink_open(&r->requests);
+
+        if (error < 0)
+                return error;
+        error = ifindex ? netlink_address_remove(&r->requests, ip, prefix, ifindex) : -ENODEV;
+        /* The interface index can have changed, for example if a bridge was recreated or a driver
+         * reloaded. */
+        return is_absent(error) ? remove_everywhere(r, ip, prefix) : error;
+}
+
+void removal_end(struct removal *r)
+{
+        netlink_close(&r->requests);
+        interfaces_free(&r->all);
+        *r = (struct removal){0};
+}

@@ -1,0 +1,24 @@
+/* Removes addresses from the kernel without an event loop, for the supervisor and for the cleanup at
+ * startup.
+ *
+ * One `struct removal` serves a whole batch of addresses. If possible, remove the addresses in reverse order
+ * of their addition. When the first IPv4 address of a network is removed, the kernel has to set up all the
+ * others again. */
+#pragma once
+
+#include "net/address/netlink/interfaces.h"
+#include "net/address/netlink/netlink.h"
+
+/* Initialize this struct with zeros. */
+struct removal {
+        struct netlink requests;
+        struct interfaces all; /* Read once, when an address is not on the expected interface. */
+        bool read;
+        int read_error;
+};
+
+/* Removes the address from the interface. If `ifindex` is 0 or that interface does not have the address,
+ * removes it from every interface that has it. Returns 0, even if the address did not exist, or a negative
+ * errno. */
+int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned ifindex);
+void removal_end(struct removal *r);

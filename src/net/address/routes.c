@@ -1,0 +1,141 @@
+/* Adds and removes the routes and the policy rule that belong to a virtual IP.
+ *
+ * Routes can disappear, for example when the network is restarted or an interface goes down. Noticing that
+ * would require monitoring all routes of the machine, of which there can be a million. The routes are
+ * therefore simply added again with each lifetime update of the address, which leaves existing ones
+ * unchanged. Routes that outlive this process match no traffic, because their source is the virtual IP. */
+
+#include "net/address/address.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static struct netlink_route netlink_form(const struct address *a, size_t i, uint32_t valid_s)
+{
+        return (struct netlink_route){.way = a->route[i],
+                                      .source = a->ip,
+                                      .ifindex =
+                                              a->vmac.wanted && !own_covers(a) ? address_home(a) : a->ifindex,
+                                      .table = a->table,
+                                      .valid_s = valid_s};
+}
+
+static const char *error_text(int error)
+{
+        switch (error) {
+        case 0: return "set";
+        case -ENETUNREACH:
+        case -EHOSTUNREACH:
+        case -EINVAL: return "the gateway is not in a subnet of this interface";
+        case -EOPNOTSUPP:
+        case -EAFNOSUPPORT: return "the kernel does not support multiple routing tables";
+        default: return strerror(-error);
+        }
+}
+
+/* Records the result of adding the routes. A change is reported in a later loop iteration, because the caller
+ * is in the middle of an operation. */
+static void note(struct address *a, int error, const char *what)
+{
+        if (error == a->route_error)
+                return;
+        a->route_error = error;
+        snprintf(a->route_text, sizeof(a->route_text), "%s", what);
+        address_due(a, DUE_ROUTES, instant_now());
+}
+
+void routes_tell(struct address *a)
+{
+        if (a->route_error < 0)
+                address_emit(a, ADDRESS_EV_ROUTES, "cannot add %s: %s; retrying", a->route_text,
+                             error_text(a->route_error));
+        else
+                address_emit(a, ADDRESS_EV_ROUTES, "all of its routes have been added");
+}
+
+void routes_write(struct address *a, uint32_t valid_s)
+{
+        struct netlink *requests = &a->takeover->requests;
+        char text[ROUTE_TEXT], what[sizeof(a->route_text)] = "";
+        int error = 0;
+
+        if (a->table == 0 && a->route_count == 0)
+                return;
+        a->routed = true;
+        for (size_t i = 0; i < a->route_count; i++) {
+                const struct netlink_route route = netlink_form(a, i, valid_s);
+                int r = netlink_route_add(requests, &route);
+                if (r < 0 && r != -EEXIST && error == 0) {
+                        error = r;
+                        snprintf(what, sizeof(what), "the route \"%s\"", route_format(&a->route[i], text));
+                }
+        }
+        /* Add the rule last, because the table is useless without its routes. */
+        int r = a->table ? netlink_rule_add(requests, &a->ip, a->table) : 0;
+        if (r < 0 && r != -EEXIST && error == 0) {
+                error = r;
+                snprintf(what, sizeof(what), "the rule for table %u (policy routing)", a->table);
+        }
+        note(a, error, what);
+}
+
+void routes_remove(struct address *a)
+{
+        struct netlink *requests = &a->takeover->requests;
+
+        if (!a->routed)
+                return;
+        a->routed = false;
+        a->route_error = 0;
+        if (a->table)
+                netlink_rule_remove(requests, &a->ip, a->table);
+        for (size_t i = 0; a->ifindex && i < a->route_count; i++) {
+                const struct netlink_route route = netlink_form(a, i, NETLINK_FOREVER);
+                netlink_route_remove(requests, &route);
+        }
+}
+
+void address_clear_routes(struct address *a)
+{
+        a->routed = true;
+        routes_remove(a);
+}
+
+static bool is_equal(const struct address *a, const struct address_routes *routes)
+{
+        if (a->table != routes->table || a->route_count != routes->count)
+                return false;
+        for (size_t i = 0; i < routes->count; i++) {
+                const struct route *one = &a->route[i], *other = &routes->route[i];
+                if (!ip_equal(&one->to, &other->to) || one->bits != other->bits ||
+                    !ip_equal(&one->via, &other->via) || one->metric != other->metric)
+                        return false;
+        }
+        return true;
+}
+
+void address_set_routes(struct address *a, const struct address_routes *routes)
+{
+        if (is_equal(a, routes))
+                return;
+        routes_remove(a);
+        a->route_count = routes->count < ADDRESS_ROUTES_MAX ? routes->count : ADDRESS_ROUTES_MAX;
+        for (size_t i = 0; i < a->route_count; i++)
+                a->route[i] = routes->route[i];
+        a->table = routes->table;
+        if (address_is_held(a) && !lease_over(a, instant_now()))
+                lease_write(a, instant_now());
+}
+
+const struct ip *routes_gateway(const struct address *a)
+{
+        const struct route *best = NULL;
+
+        for (size_t i = 0; i < a->route_count; i++) {
+                const struct route *r = &a->route[i];
+                if (r->bits == 0 && r->via.family == a->ip.family && (!best || r->metric < best->metric))
+                        best = r;
+        }
+        return best ? &best->via : NULL;
+}

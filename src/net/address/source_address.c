@@ -1,0 +1,130 @@
+/* Ensures that outgoing connections use the node's own address as their source, not a virtual IP.
+ *
+ * For IPv6, it is enough to mark the virtual IP as deprecated. IPv4 has no such flag. There, Linux takes the
+ * source from the route to the network, which names the first address that was added in that network. haven
+ * therefore keeps a virtual IP after the node's own address in the interface's list. If the node's own
+ * address is added later, the virtual IP is removed and added again. If the node's own network has a shorter
+ * prefix than the virtual IP, the virtual IP is added without a route, because that more specific route would
+ * take precedence. */
+
+#include "net/address/address.h"
+
+#include "base/log.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The minimum time between two reorderings, so that two programs that both want their address to be last do
+ * not loop. */
+#define MOVE_PAUSE span_s(2)
+
+/* Returns the node's own addresses from a cache, which is rebuilt when the tables change. There are usually
+ * only a few of them, among possibly thousands of virtual IPs. */
+static const struct local_address *own_addresses(struct takeover *t, size_t *ret_count)
+{
+        struct interfaces *all = &t->interfaces;
+
+        if (t->own_seen != all->own_changes + 1) {
+                struct local_address *own = calloc(all->addresses.count + 1, sizeof(*own));
+                size_t count = 0;
+                for (size_t i = 0; own && i < all->addresses.count; i++) {
+                        struct local_address *a = &all->addresses.list[i];
+                        a->floats = a->floats || takeover_floats(t, &a->ip);
+                        if (!a->floats)
+                                own[count++] = *a;
+                }
+                free(t->own);
+                t->own = own;
+                t->own_count = count;
+                t->own_seen = all->own_changes + 1;
+        }
+        *ret_count = t->own_count;
+        return t->own;
+}
+
+void own_forget(struct takeover *t)
+{
+        for (size_t i = 0; i < t->interfaces.addresses.count; i++)
+                t->interfaces.addresses.list[i].floats = false;
+        t->own_seen = 0;
+}
+
+static bool is_beside(const struct address *a, const struct local_address *own)
+{
+        uint8_t shorter = own->prefix < a->prefix ? own->prefix : a->prefix;
+
+        return own->ifindex == a->ifindex && ip_same_network(&own->ip, &a->ip, shorter);
+}
+
+bool own_covers(const struct address *a)
+{
+        size_t count;
+        const struct local_address *own = own_addresses(a->takeover, &count);
+
+        for (size_t i = 0; i < count; i++)
+                if (is_beside(a, &own[i]))
+                        return true;
+        return false;
+}
+
+bool own_brings_route(const struct address *a)
+{
+        size_t count;
+
+        /* The node's own traffic must keep using the parent of a macvlan. Link-local routes are per
+         * interface. */
+        if (a->vmac.wanted && !ip_is_link_local(&a->ip) && own_covers(a))
+                return true;
+        if (a->ip.family == AF_INET6)
+                return interfaces_shares_network(&a->takeover->interfaces, address_home(a), &a->ip,
+                                                 a->prefix);
+        const struct local_address *own = own_addresses(a->takeover, &count);
+        for (size_t i = 0; i < count; i++)
+                if (own[i].prefix < a->prefix && is_beside(a, &own[i]))
+                        return true;
+        return false;
+}
+
+/* Returns true if one of the node's own addresses in the network was added after the virtual IP, and none
+ * before it. */
+static bool is_first(const struct address *a, const struct local_address *here)
+{
+        size_t count;
+        const struct local_address *own = own_addresses(a->takeover, &count);
+        bool after = false;
+
+        for (size_t i = 0; i < count; i++) {
+                if (!is_beside(a, &own[i]))
+                        continue;
+                if (own[i].since < here->since)
+                        return false;
+                after = true;
+        }
+        return after;
+}
+
+void own_first(struct address *a)
+{
+        const struct local_address *here = interfaces_find(&a->takeover->interfaces, a->ifindex, &a->ip);
+        instant now = instant_now(), next = instant_add(a->moved_at, MOVE_PAUSE);
+
+        /* Without promote_secondaries, removing the first address would also remove the node's own. */
+        if (!here || a->ip.family != AF_INET || !a->promotes || lease_over(a, now) ||
+            (!is_first(a, here) && here->no_route == own_brings_route(a)))
+                return;
+        if (!instant_reached(now, next)) {
+                address_due(a, DUE_OWN, next);
+                return;
+        }
+        a->moved_at = now;
+        const struct local_address gone = *here;
+        int r = netlink_address_remove(&a->takeover->requests, &a->ip, a->prefix, a->ifindex);
+        if (r == 0)
+                interfaces_note(&a->takeover->interfaces, &gone, false);
+        if (r == 0)
+                r = lease_write(a, now);
+        if (r < 0) /* If the address is now missing, netlink/monitor.c notices and it is restored. */
+                log_warning(
+                        "%s: cannot reorder the addresses of this interface so that the node's own address comes before the virtual IP: %s; outgoing connections might use the virtual IP as their source address",
+                        a->device, strerror(-r));
+}

@@ -1,0 +1,165 @@
+/* Resets the TCP connections of a virtual IP before haven-core removes it, so that waiting clients notice
+ * immediately.
+ *
+ * Once the address is gone, this node cannot send anything for its connections, not even a reset. A client
+ * that is waiting for a response would wait until its own timeout. The mechanism is that of `ss -K`:
+ * SOCK_DESTROY in sock_diag(7). */
+
+#include "net/address/tcp_reset.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <linux/inet_diag.h>
+#include <linux/sock_diag.h>
+#include <netinet/tcp.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/socket.h>
+
+/* The buffer size for one batch of about a hundred connections. The deadline is checked after each batch. */
+#define REPLY_SIZE 16384
+#define STATES                                                                                               \
+        (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
+         1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
+
+/* close_those() builds the requests in a buffer of the same size as the reply, so a request must not be
+ * larger than the message about its connection. */
+static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "orders fit where answers do");
+
+struct search {
+        struct mnl_socket *list, *orders;
+        int closed;
+        bool over;
+        int error;
+};
+
+static struct mnl_socket *open_socket(void)
+{
+        struct mnl_socket *s = mnl_socket_open2(NETLINK_SOCK_DIAG, SOCK_CLOEXEC);
+
+        if (s && mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) == -1) {
+                mnl_socket_close(s);
+                return NULL;
+        }
+        return s;
+}
+
+static struct inet_diag_req_v2 *put_request(struct nlmsghdr *message, uint16_t type, uint16_t flags)
+{
+        message->nlmsg_type = type;
+        message->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags);
+        struct inet_diag_req_v2 *r = mnl_nlmsg_put_extra_header(message, sizeof(*r));
+        r->sdiag_protocol = IPPROTO_TCP;
+        return r;
+}
+
+/* Adds a filter, in inet_diag bytecode, that selects the sockets whose local address is `local`. The program
+ * is a single instruction, followed by its condition and then by the address. A socket that does not match is
+ * rejected by a jump past the end of the program. */
+static void put_filter(struct nlmsghdr *message, const struct ip *local)
+{
+        const size_t at = sizeof(struct inet_diag_bc_op) + sizeof(struct inet_diag_hostcond);
+        const size_t size = at + ip_size(local);
+        const struct inet_diag_bc_op op = {
+                .code = INET_DIAG_BC_S_COND, .yes = (uint8_t)size, .no = (uint16_t)(size + 4)};
+        const struct inet_diag_hostcond host = {
+                .family = (uint8_t)local->family, .prefix_len = (uint8_t)(ip_size(local) * 8), .port = -1};
+        uint8_t filter[sizeof(op) + sizeof(host) + sizeof(local->bytes)];
+
+        memcpy(filter, &op, sizeof(op));
+        memcpy(filter + sizeof(op), &host, sizeof(host));
+        memcpy(filter + at, local->bytes, ip_size(local));
+        mnl_attr_put(message, INET_DIAG_REQ_BYTECODE, size, filter);
+}
+
+static int ask(struct mnl_socket *list, uint8_t family, const struct ip *local)
+{
+        _Alignas(struct nlmsghdr) char buffer[256];
+        struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
+        struct inet_diag_req_v2 *r = put_request(message, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
+
+        r->sdiag_family = family;
+        r->idiag_states = STATES;
+        put_filter(message, local);
+        return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
+}
+
+/* Closes the connections that one reply lists. All requests go into one send, which returns when the kernel
+ * has sent all resets. */
+static void close_those(struct search *s, const char *reply, int left)
+{
+        _Alignas(struct nlmsghdr) char orders[REPLY_SIZE];
+        size_t size = 0;
+
+        for (const struct nlmsghdr *m = (const struct nlmsghdr *)reply; mnl_nlmsg_ok(m, left);
+             m = mnl_nlmsg_next(m, &left)) {
+                const struct inet_diag_msg *found = mnl_nlmsg_get_payload(m);
+                if (m->nlmsg_type == NLMSG_ERROR)
+                        s->error = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(m))->error;
+                s->over = s->over || m->nlmsg_type == NLMSG_ERROR || m->nlmsg_type == NLMSG_DONE;
+                if (m->nlmsg_type != SOCK_DIAG_BY_FAMILY)
+                        continue;
+                struct nlmsghdr *order = mnl_nlmsg_put_header(orders + size);
+                struct inet_diag_req_v2 *r = put_request(order, SOCK_DESTROY, 0);
+                r->sdiag_family = found->idiag_family;
+                r->id = found->id;
+                size += order->nlmsg_len;
+                s->closed++;
+        }
+        if (size > 0 && mnl_socket_sendto(s->orders, orders, size) == -1)
+                s->error = -errno;
+}
+
+static void search(struct search *s, uint8_t family, const struct ip *local, instant until)
+{
+        _Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
+
+        s->list = open_socket();
+        s->error = s->list ? ask(s->list, family, local) : -errno;
+        s->over = false;
+        while (s->error == 0 && !s->over && !instant_reached(instant_now(), until)) {
+                ssize_t size = mnl_socket_recvfrom(s->list, reply, sizeof(reply));
+                if (size == -1 && errno != EINTR)
+                        s->error = -errno;
+                else if (size > 0)
+                        close_those(s, reply, (int)size);
+        }
+        if (s->list)
+                mnl_socket_close(s->list); /* This discards the rest of the dump. */
+}
+
+int connections_close(const struct ip *local, instant until)
+{
+        struct search s = {.orders = open_socket()};
+
+        if (!s.orders)
+                return -errno;
+        search(&s, (uint8_t)local->family, local, until);
+        if (s.error == 0 && local->family == AF_INET) /* Dual-stack sockets are listed under IPv6. */
+                search(&s, AF_INET6, local, until);
+        mnl_socket_close(s.orders);
+        return s.error ? s.error : s.closed;
+}
+
+/* Asks the kernel to close a connection that cannot exist. The error ENOENT shows that the kernel supports
+ * the operation. */
+int connections_probe(void)
+{
+        _Alignas(struct nlmsghdr) char buffer[REPLY_SIZE];
+        struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
+        struct inet_diag_req_v2 *r = put_request(message, SOCK_DESTROY, NLM_F_ACK);
+        struct mnl_socket *s = open_socket();
+        int error = 0;
+
+        if (!s)
+                return -errno;
+        r->sdiag_family = AF_INET;
+        if (mnl_socket_sendto(s, message, message->nlmsg_len) == -1 ||
+            mnl_socket_recvfrom(s, buffer, sizeof(buffer)) == -1)
+                error = -errno;
+        else if (message->nlmsg_type == NLMSG_ERROR)
+                error = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(message))->error;
+        mnl_socket_close(s);
+        return error == -ENOENT ? 0 : error;
+}

@@ -1,0 +1,14 @@
+/* Resets the TCP connections of a virtual IP that is about to be removed. */
+#pragma once
+
+#include "base/instant.h"
+#include "base/net/ip.h"
+
+/* Tests whether the kernel can close the connections of other processes (CONFIG_INET_DIAG_DESTROY). Returns 0
+ * if it can, or a negative errno. The test also makes the kernel load its module now instead of during a
+ * switchover. */
+int connections_probe(void);
+/* Closes as many connections with the local address `local` as possible before `until`. The peer gets a TCP
+ * reset, and the local program finds its connection aborted. Listening sockets are not affected. Returns the
+ * number of closed connections, or a negative errno. */
+int connections_close(const struct ip *local, instant until);

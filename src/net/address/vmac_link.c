@@ -1,0 +1,130 @@
+/* The rtnetlink requests and sysctls for macvlan interfaces. Both haven-core and the supervisor use this
+ * file. */
+#include "net/address/vmac_link.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/if_link.h>
+#include <linux/rtnetlink.h>
+#include <unistd.h>
+
+/* A name is "hv", four hexadecimal digits of the instance, and eight of a hash. */
+#define PREFIX_LENGTH 6
+
+void vmac_link_name(uint32_t instance, unsigned parent, struct mac mac, char name[static IFNAMSIZ])
+{
+        char key[MAC_TEXT + 12], text[MAC_TEXT];
+
+        text_format(key, sizeof(key), "%u %s", parent, mac_format(mac, text));
+        text_format(name, IFNAMSIZ, "hv%04x%08x", instance & 0xffff, text_id(key));
+}
+
+bool vmac_link_is_ours(uint32_t instance, const struct link *link)
+{
+        char sample[IFNAMSIZ];
+
+        if (!link->macvlan)
+                return false;
+        vmac_link_name(instance, 0, link->mac, sample);
+        return strncmp(link->name, sample, PREFIX_LENGTH) == 0 && strlen(link->name) == strlen(sample);
+}
+
+bool vmac_link_is_used(const struct interfaces *all, const struct link *link)
+{
+        for (size_t i = 0; i < all->addresses.count; i++)
+                if (all->addresses.list[i].ifindex == link->index)
+                        return true;
+        return false;
+}
+
+/* In the private mode, the macvlan would hide from its parent all broadcasts that another node sends from the
+ * same MAC address. The bridge mode does not. */
+int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struct mac mac)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request =
+                netlink_begin(n, buffer, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL | NLM_F_ACK);
+
+        mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
+        mnl_attr_put_strz(request, IFLA_IFNAME, name);
+        mnl_attr_put_u32(request, IFLA_LINK, parent);
+        mnl_attr_put(request, IFLA_ADDRESS, sizeof(mac.bytes), mac.bytes);
+        struct nlattr *info = mnl_attr_nest_start(request, IFLA_LINKINFO);
+        mnl_attr_put_strz(request, IFLA_INFO_KIND, "macvlan");
+        struct nlattr *data = mnl_attr_nest_start(request, IFLA_INFO_DATA);
+        mnl_attr_put_u32(request, IFLA_MACVLAN_MODE, MACVLAN_MODE_BRIDGE);
+        mnl_attr_nest_end(request, data);
+        mnl_attr_nest_end(request, info);
+        int r = netlink_run(n, request, NULL, NULL);
+        return r == -EEXIST ? 0 : r;
+}
+
+/* Sets a sysctl of an interface to `value`, unless its value is one of the digits in `fine`. */
+static int set_sysctl(const char *family, const char *device, const char *name, const char *value,
+                      const char *fine)
+{
+        char path[96], now = '?';
+
+        text_format(path, sizeof(path), "/proc/sys/net/%s/conf/%s/%s", family, device, name);
+        int fd = open(path, O_RDWR | O_CLOEXEC);
+        if (fd == -1)
+                return -errno;
+        bool keep = read(fd, &now, 1) == 1 && strchr(fine, now);
+        int r = keep || pwrite(fd, value, 1, 0) == 1 ? 0 : -errno;
+        close(fd);
+        return r;
+}
+
+int vmac_link_configure(const char *name, const char *parent, bool ipv4)
+{
+        const struct {
+                const char *family, *device, *name, *value, *fine;
+        } settings[] = {
+                /* Answer ARP only for the addresses of this interface. */
+                {"ipv4", name, "arp_ignore", "1", "1"},
+                /* Replies leave through the parent, so a strict reverse path filter would drop the
+                 * requests. */
+                {"ipv4", name, "rp_filter", "2", "2"},
+                /* A link-local or autoconfigured address would be the same on all nodes. */
+                {"ipv6", name, "addr_gen_mode", "1", "1"},
+                {"ipv6", name, "accept_ra", "0", "0"},
+                {"ipv4", ipv4 ? parent : NULL, "arp_ignore", "1", "128"},
+                /* Never use a virtual IP as the sender of the parent's own ARP requests. */
+                {"ipv4", ipv4 ? parent : NULL, "arp_announce", "2", "2"},
+        };
+
+        for (size_t i = 0; i < COUNT(settings); i++) {
+                int r = settings[i].device ? set_sysctl(settings[i].family, settings[i].device,
+                                                        settings[i].name, settings[i].value, settings[i].fine)
+                                           : 0;
+                if (r < 0 && r != -ENOENT) /* The kernel might lack IPv6. */
+                        return r;
+        }
+        return 0;
+}
+
+static int change_link(struct netlink *n, uint16_t type, const struct ifinfomsg *change)
+{
+        char buffer[NETLINK_REQUEST_SIZE];
+        struct nlmsghdr *request = netlink_begin(n, buffer, type, NLM_F_ACK);
+        struct ifinfomsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+        *head = *change;
+        int r = netlink_run(n, request, NULL, NULL);
+        return r == -ENODEV ? 0 : r; /* The notification of the removal is on its way. */
+}
+
+int vmac_link_set_up(struct netlink *n, unsigned ifindex, bool up)
+{
+        return change_link(n, RTM_SETLINK,
+                           &(struct ifinfomsg){.ifi_index = (int)ifindex,
+                                               .ifi_flags = up ? IFF_UP : 0,
+                                               .ifi_change = IFF_UP});
+}
+
+int vmac_link_delete(struct netlink *n, unsigned ifindex)
+{
+        return change_link(n, RTM_DELLINK, &(struct ifinfomsg){.ifi_index = (int)ifindex});
+}

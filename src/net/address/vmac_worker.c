@@ -1,0 +1,220 @@
+/* Keeps the macvlan interfaces of the virtual MAC addresses in the state that their virtual IPs need.
+ *
+ * Every node creates the interface in advance, so that a node that cannot create it is known to be
+ * ineligible. The interface is up only while it has a virtual IP or is about to get one. The changes are
+ * slow, so a thread makes them, one at a time. Safety does not depend on that thread: the lease filter blocks
+ * the MAC address from before the interface is up until its first virtual IP is added. */
+#include "net/address/address.h"
+#include "net/address/vmac_link.h"
+
+#include "base/handle.h"
+#include "base/text.h"
+#include "base/child/worker.h"
+
+#include <errno.h>
+#include <sched.h>
+#include <stdlib.h>
+
+/* The actions are listed by rising urgency. */
+enum action { ACTION_NONE, ACTION_DELETE, ACTION_CREATE, ACTION_DOWN, ACTION_UP };
+
+struct job {
+        enum action action;
+        char name[IFNAMSIZ], parent_name[IFNAMSIZ];
+        unsigned ifindex, parent;
+        struct mac mac;
+        bool ipv4;
+        int error;
+};
+
+struct vmac_keeper {
+        struct takeover *takeover;
+        uv_timer_t timer;
+        struct beside *thread;
+        struct netlink requests; /* For the thread. */
+        struct job job;          /* Belongs to the thread while that is busy. */
+        instant release_at;      /* After a failure, no interface is set down or deleted before this time. */
+};
+
+static void work(void *user)
+{
+        struct vmac_keeper *k = user;
+        struct job *j = &k->job;
+        int r = j->action == ACTION_CREATE ? vmac_link_create(&k->requests, j->name, j->parent, j->mac) : 0;
+
+        /* Configure the interface again before each use, because udev applies its own sysctls to a new
+         * one. */
+        if (r == 0 && (j->action == ACTION_CREATE || j->action == ACTION_UP))
+                r = vmac_link_configure(j->name, j->parent_name, j->ipv4);
+        if (r == 0 && (j->action == ACTION_UP || j->action == ACTION_DOWN))
+                r = vmac_link_set_up(&k->requests, j->ifindex, j->action == ACTION_UP);
+        if (j->action == ACTION_DELETE)
+                r = vmac_link_delete(&k->requests, j->ifindex);
+        j->error = r;
+}
+
+static bool uses(const struct address *a, const char *name)
+{
+        return a->vmac.wanted && strcmp(a->vmac.name, name) == 0;
+}
+
+static bool needs_it_up(const struct address *a)
+{
+        return a->carrier && !a->lapsed && (a->taking || address_is_held(a));
+}
+
+/* Returns the job that the address needs. The creation is repeated once for an existing interface, to
+ * configure it, and after each failure, to find out whether the failure persists. */
+static struct job job_for_address(const struct address *a, instant now)
+{
+        const struct link *link = interfaces_by_index(&a->takeover->interfaces, a->vmac.ifindex);
+        struct job j = {.ifindex = a->vmac.ifindex, .parent = a->ifindex, .mac = a->vmac.mac};
+
+        if (!a->vmac.wanted || !a->wire || !a->takeover->gate || instant_before(now, a->vmac.retry_at))
+                return j;
+        text_copy(j.name, sizeof(j.name), a->vmac.name);
+        text_copy(j.parent_name, sizeof(j.parent_name), a->device);
+        if (link && !link->up && needs_it_up(a))
+                j.action = ACTION_UP;
+        else if (!link || !a->vmac.configured)
+                j.action = ACTION_CREATE;
+        return j;
+}
+
+static struct job job_for_link(const struct takeover *t, const struct link *link)
+{
+        struct job j = {.ifindex = link->index, .mac = link->mac};
+        bool known = false;
+
+        if (!vmac_link_is_ours(t->instance, link) || vmac_link_is_used(&t->interfaces, link))
+                return j;
+        for (const struct address *a = t->first; a; a = a->next) {
+                if (uses(a, link->name) && needs_it_up(a))
+                        return j;
+                known |= uses(a, link->name);
+        }
+        text_copy(j.name, sizeof(j.name), link->name);
+        j.action = !known ? ACTION_DELETE : link->up ? ACTION_DOWN : ACTION_NONE;
+        return j;
+}
+
+static struct job most_urgent_job(const struct vmac_keeper *k, instant now)
+{
+        const struct takeover *t = k->takeover;
+        struct job best = {0};
+
+        for (const struct address *a = t->first; a; a = a->next) {
+                struct job j = job_for_address(a, now);
+                best = j.action > best.action ? j : best;
+        }
+        for (size_t i = 0; i < t->interfaces.link_count && instant_reached(now, k->release_at); i++) {
+                struct job j = job_for_link(t, &t->interfaces.links[i]);
+                best = j.action > best.action ? j : best;
+        }
+        for (const struct address *a = t->first; a; a = a->next)
+                best.ipv4 |= uses(a, best.name) && a->ip.family == AF_INET;
+        return best;
+}
+
+static bool has_failure(const struct vmac_keeper *k, instant now)
+{
+        for (const struct address *a = k->takeover->first; a; a = a->next)
+                if (a->vmac.error)
+                        return true;
+        return instant_before(now, k->release_at);
+}
+
+static void on_done(void *user);
+
+static void on_timer(uv_timer_t *timer)
+{
+        struct vmac_keeper *k = timer->data;
+        struct takeover *t = k->takeover;
+        instant now = instant_now();
+
+        if (beside_busy(k->thread))
+                return;
+        k->job = most_urgent_job(k, now);
+        if (k->job.action == ACTION_UP)
+                k->job.error = vmac_block_if_idle(t, k->job.ifindex);
+        if (k->job.action == ACTION_DELETE && t->gate)
+                gate_forget_mac(t->gate, k->job.ifindex, k->job.mac);
+        if (k->job.error)
+                on_done(k);
+        else if (k->job.action != ACTION_NONE)
+                beside_ask(k->thread);
+        else if (has_failure(k, now))
+                uv_timer_start(&k->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY), 0);
+}
+
+/* Records the result for the addresses. The next job is chosen a millisecond later, when the kernel's
+ * notification of this change has been read. */
+static void on_done(void *user)
+{
+        struct vmac_keeper *k = user;
+        const struct job *j = &k->job;
+        instant now = instant_now();
+
+        uv_timer_start(&k->timer, on_timer, 1, 0);
+        if (j->action == ACTION_DOWN || j->action == ACTION_DELETE) {
+                if (j->error)
+                        k->release_at = instant_add(now, VMAC_RETRY);
+                return;
+        }
+        for (struct address *a = k->takeover->first; a; a = a->next) {
+                if (!uses(a, j->name))
+                        continue;
+                a->vmac.error = j->error;
+                a->vmac.configured = j->error == 0;
+                a->vmac.retry_at = j->error ? instant_add(now, VMAC_RETRY) : INSTANT_LONG_AGO;
+                address_due(a, DUE_SYNC, now);
+        }
+}
+
+int vmac_keeper_start(struct takeover *t)
+{
+        if (t->vmac_keeper)
+                return 0;
+        struct vmac_keeper *k = calloc(1, sizeof(*k));
+        if (!k)
+                return -ENOMEM;
+        k->takeover = t;
+        /* The thread has real-time priority, because a failover waits for it. */
+        const struct beside_setup setup = {.loop = t->loop,
+                                           .policy = SCHED_RR,
+                                           .priority = 1,
+                                           .work = work,
+                                           .on_done = on_done,
+                                           .user = k};
+        int r = netlink_open(&k->requests);
+        if (r == 0)
+                r = beside_new(&setup, &k->thread);
+        if (r < 0) {
+                netlink_close(&k->requests);
+                free(k);
+                return r;
+        }
+        uv_timer_init(t->loop, &k->timer);
+        k->timer.data = k;
+        t->vmac_keeper = k;
+        return 0;
+}
+
+void vmac_keep(struct takeover *t)
+{
+        /* An earlier configuration might have left an interface behind. */
+        for (size_t i = 0; !t->vmac_keeper && i < t->interfaces.link_count; i++)
+                if (vmac_link_is_ours(t->instance, &t->interfaces.links[i]) && vmac_keeper_start(t) < 0)
+                        return;
+        if (t->vmac_keeper)
+                uv_timer_start(&t->vmac_keeper->timer, on_timer, 0, 0);
+}
+
+void vmac_keeper_free(struct vmac_keeper *k)
+{
+        if (!k)
+                return;
+        beside_free(k->thread);
+        netlink_close(&k->requests);
+        uv_close((uv_handle_t *)&k->timer, loop_free_data);
+}

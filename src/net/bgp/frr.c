@@ -1,0 +1,98 @@
+/* Queries FRR's bgpd through the socket that vtysh uses.
+ *
+ * A command ends with a zero byte. A reply ends with three zero bytes and the command's status. */
+#include "net/bgp/query.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <string.h>
+
+#define REPLY_MAX (1 << 20)
+
+static const char *const families[] = {"ipv4", "ipv6"};
+
+/* Runs a command that prints a JSON object. Returns NULL after a failure. The caller releases the result. */
+static json_t *ask(struct query *q, const char *command)
+{
+        static char reply[REPLY_MAX];
+        size_t size = 0;
+
+        if (!query_send(q, command, '\0'))
+                return NULL;
+        while (size < 4 || memcmp(reply + size - 4, "\0\0\0", 3) != 0) {
+                int c = getc(q->from);
+                if (c == EOF || size == sizeof(reply)) {
+                        query_broken(q, c != EOF ? EMSGSIZE : ferror(q->from) ? errno : 0);
+                        return NULL;
+                }
+                reply[size++] = (char)c;
+        }
+        json_t *object = json_loads(reply, 0, NULL);
+        if (json_is_object(object))
+                return object;
+        json_decref(object);
+        bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "FRR replied to '%s' with \"%.80s\"", command, reply);
+        return NULL;
+}
+
+/* FRR shows a session as established in an address family even if the peer has not accepted the family. */
+static bool is_established(const json_t *peer)
+{
+        const char *state = json_string_value(json_object_get(peer, "state"));
+        const char *detail = json_string_value(json_object_get(peer, "peerState"));
+
+        return state && strcmp(state, "Established") == 0 && !(detail && strcmp(detail, "NoNeg") == 0);
+}
+
+static bool sessions(struct query *q)
+{
+        bool good = true;
+
+        for (int family = 0; good && family < (int)COUNT(families); family++) {
+                char command[64];
+                const char *name;
+                json_t *peer;
+
+                text_format(command, sizeof(command), "show bgp %s unicast summary json", families[family]);
+                json_t *summary = ask(q, command);
+                good = summary != NULL;
+                json_object_foreach(json_object_get(summary, "peers"), name, peer) good =
+                        good && query_add_session(q, name, family, is_established(peer));
+                json_decref(summary);
+        }
+        return good;
+}
+
+/* Returns the best path, provided that this node originates it. FRR announces only the best path. */
+static const json_t *own_path(const json_t *route)
+{
+        const json_t *path;
+        size_t i;
+
+        json_array_foreach(json_object_get(route, "paths"), i,
+                           path) if (json_is_true(json_object_get(path, "sourced")) &&
+                                     json_object_get(path, "bestpath")) return path;
+        return NULL;
+}
+
+static bool route(struct query *q, const struct ip *ip, uint32_t med, struct query_export *ret_export)
+{
+        char command[128], text[IP_TEXT];
+
+        text_format(command, sizeof(command), "show bgp %s unicast %s/%zu json", families[bgp_family(ip)],
+                    ip_format(ip, text), 8 * ip_size(ip));
+        json_t *reply = ask(q, command);
+        if (!reply)
+                return false;
+        const json_t *path = own_path(reply), *peers = json_object_get(reply, "advertisedTo");
+        for (const struct query_session *s = q->session; path && s < q->session + q->session_count; s++)
+                ret_export->sessions +=
+                        s->established && s->family == bgp_family(ip) && json_object_get(peers, s->name);
+        ret_export->wrong_med = json_integer_value(json_object_get(path, "metric")) != med;
+        json_decref(reply);
+        return true;
+}
+
+const struct query_daemon query_frr = {.sessions = sessions, .route = route};

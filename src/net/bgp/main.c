@@ -1,0 +1,160 @@
+/* haven-bgp: watches a routing daemon for haven-core. It only reads; the daemon finds the addresses to
+ * announce in the kernel.
+ *
+ *         haven-bgp bird|frr SOCKET SESSIONS HASH [ADDRESS=MED]...
+ *
+ * The program queries the daemon repeatedly. It prints a report (report.h) and exits when the report's hash
+ * differs from HASH, and at the latest after BGP_WATCH. It gives up its privileges as soon as it has
+ * connected to the socket. */
+#include "net/bgp/query.h"
+
+#include "base/system/privilege.h"
+#include "base/text.h"
+#include "base/child/sandbox.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* The pause between two queries starts short, because a route that was just added is about to be announced. */
+#define PAUSE_FIRST span_ms(20)
+#define PAUSE_USUAL span_ms(250)
+/* The pause is at least this many times as long as the last query, which limits the load on the daemon. */
+#define PAUSE_FACTOR 20
+
+enum { ARG_DAEMON = 1, ARG_SOCKET, ARG_SESSIONS, ARG_HASH, ARG_ROUTES };
+
+struct request {
+        const struct query_daemon *daemon;
+        const char *socket;
+        uint32_t hash;
+        instant until;
+        size_t count;
+        struct ip ip[BGP_ROUTES_MAX];
+        uint32_t med[BGP_ROUTES_MAX];
+};
+
+static bool parse_arguments(int argc, char **argv, struct request *r)
+{
+        if (argc < ARG_ROUTES || argc - ARG_ROUTES > BGP_ROUTES_MAX)
+                return false;
+        r->daemon = strcmp(argv[ARG_DAEMON], "bird") == 0  ? &query_bird
+                    : strcmp(argv[ARG_DAEMON], "frr") == 0 ? &query_frr
+                                                           : NULL;
+        r->socket = argv[ARG_SOCKET];
+        r->hash = (uint32_t)strtoul(argv[ARG_HASH], NULL, 10);
+        for (int i = ARG_ROUTES; i < argc; i++, r->count++) {
+                char *med = argv[i];
+                if (ip_parse(strsep(&med, "="), &r->ip[r->count]) < 0 || !med)
+                        return false;
+                r->med[r->count] = (uint32_t)strtoul(med, NULL, 10);
+        }
+        return r->daemon != NULL;
+}
+
+/* Returns a connected socket, or a negative errno. */
+static int connect_to(const char *path)
+{
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        const struct timeval limit = {.tv_sec = span_to_ms(BGP_REPLY) / 1000};
+
+        if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
+                return -ENAMETOOLONG;
+        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd == -1)
+                return -errno;
+        if (setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) == 0 &&
+            setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == 0 &&
+            connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
+                return fd;
+        int error = -errno;
+        close(fd);
+        return error;
+}
+
+static bool must_report(const struct query *q, const struct request *r)
+{
+        return bgp_report_hash(&q->report) != r->hash || instant_reached(instant_now(), r->until);
+}
+
+/* Returns a connected socket, or -1 if a failure to connect must be reported. */
+static int await_daemon(struct query *q, const struct request *r)
+{
+        int fd;
+
+        while ((fd = connect_to(r->socket)) < 0) {
+                if (fd == -ENOENT || fd == -ECONNREFUSED)
+                        bgp_report_fail(&q->report, BGP_CONTACT_DOWN, "%s is not running (%s: %s)", q->daemon,
+                                        r->socket, strerror(-fd));
+                else if (fd == -EAGAIN)
+                        query_broken(q, EAGAIN);
+                else
+                        bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "cannot connect to %s at %s: %s",
+                                        q->daemon, r->socket, strerror(-fd));
+                if (must_report(q, r))
+                        return -1;
+                poll(NULL, 0, (int)span_to_ms(PAUSE_USUAL));
+        }
+        return fd;
+}
+
+static void watch(struct query *q, const struct request *r)
+{
+        /* The daemon sends nothing by itself, so the socket becomes readable only when the daemon exits. */
+        struct pollfd closed = {.fd = fileno(q->from), .events = POLLIN};
+
+        if (r->daemon->greet && !r->daemon->greet(q))
+                return;
+        for (span pause = PAUSE_FIRST;; pause = span_min(span_times(pause, 2), PAUSE_USUAL)) {
+                instant began = instant_now();
+                if (!query_run(q, r->daemon, r->ip, r->med, r->count) || must_report(q, r))
+                        return;
+                span rest = span_max(pause, span_times(span_between(began, instant_now()), PAUSE_FACTOR));
+                bool waits = strchr(q->report.routes, BGP_ROUTE_MISSING) != NULL;
+                rest = span_min(waits ? rest : span_max(rest, PAUSE_USUAL), BGP_WATCH);
+                poll(&closed, 1, (int)span_to_ms(rest));
+        }
+}
+
+static void run(struct query *q, const struct request *r)
+{
+        char cause[PRIVILEGE_TEXT];
+        int fd = await_daemon(q, r);
+
+        if (fd < 0)
+                return;
+        q->from = fdopen(fd, "r");
+        if (!q->from) {
+                query_broken(q, errno);
+                close(fd);
+                return;
+        }
+        int error = sandbox_enter();
+        if (error)
+                bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "haven-bgp cannot drop privileges: %s",
+                                privilege_explain_user_switch(error, cause));
+        else
+                watch(q, r);
+        fclose(q->from);
+}
+
+int main(int argc, char **argv)
+{
+        static struct request request;
+        static struct query query;
+        char text[BGP_REPORT_SIZE];
+
+        if (!parse_arguments(argc, argv, &request)) {
+                fputs("haven-bgp is started by havend, and is not meant to be run by hand\n", stderr);
+                return 2;
+        }
+        request.until = instant_add(instant_now(), BGP_WATCH);
+        query.daemon = config_bgp_daemon_name(request.daemon == &query_bird ? BGP_BIRD : BGP_FRR);
+        query.selected = argv[ARG_SESSIONS];
+        run(&query, &request);
+        fputs(bgp_report_format(&query.report, text), stdout);
+        return fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

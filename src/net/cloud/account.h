@@ -1,0 +1,43 @@
+/* Sends the requests of this node's virtual IPs to haven-cloud, from haven-core's event loop.
+ *
+ * Addresses with the same provider, URLs and credentials share an account. An account has one haven-cloud
+ * process and one rate budget, and runs one request at a time, urgent ones first. The process is started for
+ * the first request, and ends with the account's last address. */
+#pragma once
+
+#include "net/cloud/reconcile.h"
+
+#include <uv.h>
+
+struct cloud_account;
+
+/* One virtual IP. The owner sets the members before `account`. */
+struct cloud_address {
+        struct cloud_request request;
+        struct reconcile state;
+        /* Returns the time until which an assignment may be begun. */
+        instant (*permitted_until)(void *user);
+        /* Called after `state` has been updated from a reply. Must not call cloud_address_leave(). */
+        void (*on_reply)(void *user, enum cloud_operation operation, instant sent,
+                         const struct cloud_reply *reply);
+        void *user;
+
+        struct cloud_account *account;
+        struct cloud_address *next;
+};
+
+struct cloud_setup {
+        uv_loop_t *loop;
+        struct cloud_account **accounts; /* The head of the list of all accounts. */
+        const char *program;             /* The path of haven-cloud, or "" if it is not installed. */
+        size_t nodes;                    /* The number of nodes that share the provider's rate limit. */
+};
+
+/* Adds the address to the account that matches its request. If the address was in another account, it leaves
+ * that one. Returns 0, or -ENOMEM without changing anything. */
+int cloud_address_join(struct cloud_address *a, const struct cloud_setup *setup);
+void cloud_address_leave(struct cloud_address *a);
+/* Must be called after a change of `state`, so that a request that has become due is sent. */
+void cloud_address_wake(struct cloud_address *a);
+/* Returns the interval between reads: `wanted`, or a longer one if the rate limit requires it. */
+span cloud_address_interval(const struct cloud_address *a, span wanted);

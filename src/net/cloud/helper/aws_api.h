@@ -1,0 +1,16 @@
+/* Calls the EC2 API and the instance metadata service (IMDSv2) of AWS. */
+#pragma once
+
+#include "net/cloud/helper/http.h"
+
+enum aws_mode {
+        AWS_READ,
+        AWS_WRITE,   /* Needs haven-core's permission. */
+        AWS_DRY_RUN, /* Succeeds if the write would be permitted. */
+};
+
+/* Calls the action. `parameters` is a query string that begins with '&'. Returns the response (xml.h), or NULL
+ * after job_fail(). */
+json_t *aws_call(struct job *j, enum aws_mode mode, const char *action, const char *parameters);
+/* Reads a key of the metadata that describes the address's interface, such as "interface-id". */
+bool aws_interface_metadata(struct job *j, const char *key, char *text, size_t size);

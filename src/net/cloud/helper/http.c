@@ -1,0 +1,207 @@
+/* The HTTP client of haven-cloud. */
+#include "net/cloud/helper/http.h"
+
+#include "base/compat/curl_compat.h"
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#define BODY_MOST        ((size_t)8 << 20)
+#define CALL_LIMIT       span_s(10)
+#define METADATA_LIMIT   span_s(3)
+#define CONNECT_LIMIT_MS 5000L
+
+static struct {
+        CURL *curl;
+        char *body;
+        size_t size;
+        char subject_token[HTTP_TOKEN_SIZE];
+        char error[CURL_ERROR_SIZE];
+} client;
+
+bool http_open(void)
+{
+        client.curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;
+        return client.curl != NULL;
+}
+
+void http_close(void)
+{
+        curl_easy_cleanup(client.curl);
+        free(client.body);
+        curl_global_cleanup();
+}
+
+static size_t on_body(const char *bytes, size_t one, size_t n, void *user)
+{
+        char *grown = client.size + n <= BODY_MOST ? realloc(client.body, client.size + n + 1) : NULL;
+
+        if (!grown)
+                return 0;
+        client.body = grown;
+        memcpy(grown + client.size, bytes, n);
+        client.size += n;
+        grown[client.size] = '\0';
+        return n;
+}
+
+static size_t on_header(const char *line, size_t one, size_t n, void *user)
+{
+        static const char name[] = "X-Subject-Token:";
+        size_t begin = strlen(name), end = n;
+
+        if (n < begin || strncasecmp(line, name, begin) != 0)
+                return n;
+        while (begin < end && line[begin] == ' ')
+                begin++;
+        while (end > begin && (unsigned char)line[end - 1] <= ' ')
+                end--;
+        text_format(client.subject_token, sizeof(client.subject_token), "%.*s", (int)(end - begin),
+                    line + begin);
+        return n;
+}
+
+static bool add_header(struct job *j, struct curl_slist **headers, const char *name, const char *value)
+{
+        char line[HTTP_TOKEN_SIZE + 64];
+
+        if (!value)
+                return true;
+        if (!text_is_clean(value))
+                return job_fail(j, CLOUD_REFUSED, "the value for the header %s contains an invalid character",
+                                name);
+        text_format(line, sizeof(line), "%s: %s", name, value);
+        struct curl_slist *longer = curl_slist_append(*headers, line);
+        if (!longer)
+                return job_fail(j, CLOUD_FAILED, "out of memory");
+        *headers = longer;
+        return true;
+}
+
+static void set_options(const struct job *j, const struct http_request *r, struct curl_slist *headers)
+{
+        span limit = span_min(r->is_metadata ? METADATA_LIMIT : CALL_LIMIT,
+                              span_between(instant_now(), j->deadline));
+        struct curl_blob ca = {j->credentials->ca, j->credentials->ca_size, CURL_BLOB_NOCOPY};
+        CURL *c = client.curl;
+
+        curl_easy_reset(c);
+        curl_easy_setopt(c, CURLOPT_URL, r->url);
+        curl_easy_setopt(c, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(c, CURLOPT_PROXY, "");
+        curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+        curl_easy_setopt(c, CURLOPT_USERAGENT, "haven");
+        curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)span_to_ms(span_max(limit, span_ms(1))));
+        curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_LIMIT_MS);
+        curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
+        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
+        curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
+        curl_easy_setopt(c, CURLOPT_ERRORBUFFER, client.error);
+        if (ca.data) {
+                curl_trust_certificates(c, &ca);
+                curl_easy_setopt(c, CURLOPT_CAPATH, (char *)NULL);
+        }
+        if (r->body)
+                curl_easy_setopt(c, CURLOPT_POSTFIELDS, r->body);
+        if (r->method)
+                curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, r->method);
+        if (r->signature) {
+                curl_easy_setopt(c, CURLOPT_AWS_SIGV4, r->signature);
+                curl_easy_setopt(c, CURLOPT_USERNAME, r->key_id);
+                curl_easy_setopt(c, CURLOPT_PASSWORD, r->key);
+        }
+}
+
+static bool perform(struct job *j, const struct http_request *r, struct http_response *ret_response)
+{
+        curl_off_t retry_after = 0;
+
+        client.size = 0;
+        client.error[0] = client.subject_token[0] = '\0';
+        j->reply.calls += !r->is_metadata;
+        CURLcode code = curl_easy_perform(client.curl);
+        if (code != CURLE_OK)
+                return job_fail(j, CLOUD_FAILED, "no response from the %s: %s",
+                                r->is_metadata ? "metadata service" : "provider's API",
+                                code == CURLE_WRITE_ERROR ? "the response is too large"
+                                : client.error[0]         ? client.error
+                                                          : curl_easy_strerror(code));
+        *ret_response = (struct http_response){.body = client.size ? client.body : "",
+                                               .size = client.size,
+                                               .subject_token = client.subject_token};
+        curl_easy_getinfo(client.curl, CURLINFO_RESPONSE_CODE, &ret_response->status);
+        curl_easy_getinfo(client.curl, CURLINFO_RETRY_AFTER, &retry_after);
+        j->reply.retry_after_s = retry_after < 0            ? 0
+                                 : retry_after > UINT16_MAX ? UINT16_MAX
+                                                            : (uint32_t)retry_after;
+        return true;
+}
+
+bool http_call(struct job *j, const struct http_request *request, struct http_response *ret_response)
+{
+        struct curl_slist *headers = NULL;
+        bool ok = add_header(j, &headers, "Content-Type", request->content_type) &&
+                  add_header(j, &headers, request->header, request->header_value) &&
+                  (!request->assigns || job_permit(j));
+
+        *ret_response = (struct http_response){.body = "", .subject_token = ""};
+        if (ok) {
+                set_options(j, request, headers);
+                ok = perform(j, request, ret_response);
+        }
+        curl_slist_free_all(headers);
+        return ok;
+}
+
+enum cloud_result http_classify(long status)
+{
+        if (status / 100 == 2)
+                return CLOUD_OK;
+        if (status == 429)
+                return CLOUD_THROTTLED;
+        /* Request Timeout, Conflict, Precondition Failed and Locked describe a passing state. */
+        if (status >= 500 || status == 408 || status == 409 || status == 412 || status == 423)
+                return CLOUD_FAILED;
+        return CLOUD_REFUSED;
+}
+
+bool http_metadata(struct job *j, struct http_request *request, const char *what, char *text, size_t size)
+{
+        struct http_response response;
+
+        request->is_metadata = true;
+        if (!http_call(j, request, &response))
+                return false;
+        if (response.status != 200)
+                return job_fail(
+                        j, http_classify(response.status) == CLOUD_REFUSED ? CLOUD_REFUSED : CLOUD_FAILED,
+                        "the metadata service does not provide %s (HTTP status %ld)", what, response.status);
+        while (response.size > 0 && (unsigned char)response.body[response.size - 1] <= ' ')
+                response.size--;
+        if (response.size >= size)
+                return job_fail(j, CLOUD_FAILED, "the metadata service sent too long a value for %s", what);
+        memcpy(text, response.body, response.size);
+        text[response.size] = '\0';
+        return true;
+}
+
+bool http_call_json(struct job *j, struct http_request *request, json_t *body,
+                    struct http_response *ret_response, json_t **ret_json)
+{
+        char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+
+        json_decref(body);
+        *ret_json = NULL;
+        *ret_response = (struct http_response){.body = "", .subject_token = ""};
+        if (request->method && !text)
+                return job_fail(j, CLOUD_FAILED, "cannot encode the request as JSON");
+        request->body = text;
+        request->content_type = text ? "application/json" : NULL;
+        bool ok = http_call(j, request, ret_response);
+        request->body = NULL;
+        free(text);
+        if (ok)
+                *ret_json = json_loadb(ret_response->body, ret_response->size, 0, NULL);
+        return ok;
+}

@@ -1,0 +1,45 @@
+/* Makes the HTTP requests of haven-cloud with libcurl. Connections are reused. Redirects are not followed, and
+ * no proxy is used, so credentials go only to the configured servers. */
+#pragma once
+
+#include "net/cloud/helper/job.h"
+
+#include <jansson.h>
+
+#define HTTP_URL_SIZE   1024
+#define HTTP_TOKEN_SIZE CREDENTIAL_VALUE_SIZE
+
+struct http_request {
+        const char *method; /* NULL means GET. */
+        const char *url;
+        const char *body, *content_type;   /* NULL if there is no body. */
+        const char *header, *header_value; /* One more header, or NULL. */
+        /* For AWS: the value of CURLOPT_AWS_SIGV4 and the access key, or NULL. */
+        const char *signature, *key_id, *key;
+        bool is_metadata; /* The request does not count against the API's rate limit. */
+        bool assigns;     /* The request changes an assignment, and needs haven-core's permission. */
+};
+
+/* Valid until the next request. */
+struct http_response {
+        long status;
+        const char *body; /* NUL-terminated. */
+        size_t size;
+        const char *subject_token; /* The header X-Subject-Token, or "". */
+};
+
+/* Initializes libcurl. Returns false if memory runs out. */
+bool http_open(void);
+void http_close(void);
+/* Returns true if the server has responded, with any status. */
+bool http_call(struct job *j, const struct http_request *request, struct http_response *ret_response);
+/* Returns the usual meaning of an HTTP status. */
+enum cloud_result http_classify(long status);
+/* Makes a request to a metadata service, and stores the response without its final newline. `what` names the
+ * value in the error. */
+bool http_metadata(struct job *j, struct http_request *request, const char *what, char *text, size_t size);
+
+/* Sends `body` as JSON unless it is NULL, and takes over the reference to it. Sets `*ret_json` to the parsed
+ * response, or to NULL if the response is not JSON. */
+bool http_call_json(struct job *j, struct http_request *request, json_t *body,
+                    struct http_response *ret_response, json_t **ret_json);

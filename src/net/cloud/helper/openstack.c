@@ -1,0 +1,230 @@
+/* OpenStack: floating IPs of the network service (Neutron), with a token that the identity service (Keystone)
+ * issues for an application credential. The holder of an address is a port. */
+#include "base/json.h"
+#include "base/redact.h"
+#include "base/text.h"
+#include "net/cloud/helper/http.h"
+
+#define PATH_SIZE 192
+
+static struct {
+        char token[HTTP_TOKEN_SIZE]; /* "" before the login, and after the token has expired. */
+        char network_url[HTTP_URL_SIZE / 2];
+        bool is_read_only;
+} session;
+
+/* Returns `json` if the response reports a success. Otherwise frees it and returns NULL. */
+static json_t *evaluate(struct job *j, const char *what, long status, json_t *json)
+{
+        enum cloud_result result = http_classify(status);
+        const json_t *error =
+                json_object_get(json, json_object_get(json, "error") ? "error" : "NeutronError");
+        const char *message = json_get_string(error, "message");
+
+        if (result == CLOUD_OK && json_is_object(json))
+                return json;
+        job_fail(j, result == CLOUD_OK ? CLOUD_FAILED : result, "OpenStack answered %s with status %ld: %s",
+                 what, status, message[0] ? message : "invalid response");
+        json_decref(json);
+        return NULL;
+}
+
+/* Copies the URL of a service, and appends `version` unless the URL already ends with it. */
+static void copy_versioned(char *to, size_t size, const char *url, const char *version)
+{
+        size_t n = strlen(url), m = strlen(version);
+
+        while (n > 0 && url[n - 1] == '/')
+                n--;
+        text_format(to, size, "%.*s%s", (int)n, url,
+                    n >= m && strncmp(url + n - m, version, m) == 0 ? "" : version);
+}
+
+static bool find_network_service(struct job *j, const json_t *catalog)
+{
+        const char *region = j->account->region, *url = NULL;
+        json_t *service, *endpoint;
+        size_t count = 0;
+
+        for (size_t s = 0; (service = json_array_get(catalog, s)); s++)
+                for (size_t e = 0; (endpoint = json_array_get(json_object_get(service, "endpoints"), e)); e++)
+                        if (strcmp(json_get_string(service, "type"), "network") == 0 &&
+                            strcmp(json_get_string(endpoint, "interface"), "public") == 0 &&
+                            (!region[0] || strcmp(json_get_string(endpoint, "region_id"), region) == 0)) {
+                                url = json_get_string(endpoint, "url");
+                                count++;
+                        }
+        if (!url || (count > 1 && !region[0]))
+                return job_fail(
+                        j, CLOUD_REFUSED,
+                        "the catalog of OpenStack has %s%s; set 'provider-region' to the nodes' region",
+                        url         ? "network services in several regions"
+                        : region[0] ? "no network service in the region "
+                                    : "no network service",
+                        region);
+        if (strncmp(j->account->url, "https:", 6) == 0 && strncmp(url, "https:", 6) != 0)
+                return job_fail(j, CLOUD_REFUSED,
+                                "the network service %s does not use https, so the token is not sent to it",
+                                url);
+        copy_versioned(session.network_url, sizeof(session.network_url), url, "/v2.0");
+        return true;
+}
+
+static bool has_only_reader_role(const json_t *roles)
+{
+        return json_array_size(roles) == 1 &&
+               strcmp(json_get_string(json_array_get(roles, 0), "name"), "reader") == 0;
+}
+
+static bool log_in(struct job *j)
+{
+        char base[PROVIDER_TEXT_SIZE + 8], url[HTTP_URL_SIZE], id[CREDENTIAL_VALUE_SIZE],
+                secret[CREDENTIAL_VALUE_SIZE];
+        struct http_response response;
+        json_t *json;
+
+        if (!credentials_find(j->credentials, "OS_APPLICATION_CREDENTIAL_ID", id) ||
+            !credentials_find(j->credentials, "OS_APPLICATION_CREDENTIAL_SECRET", secret))
+                return job_fail(j, CLOUD_REFUSED,
+                                "the credentials file %s must set OS_APPLICATION_CREDENTIAL_ID and "
+                                "OS_APPLICATION_CREDENTIAL_SECRET",
+                                j->account->credentials);
+        copy_versioned(base, sizeof(base), j->account->url, "/v3");
+        text_format(url, sizeof(url), "%s/auth/tokens", base);
+        json_t *body =
+                json_pack("{s{s{s[s]s{ssss}}}}", "auth", "identity", "methods", "application_credential",
+                          "application_credential", "id", id, "secret", secret);
+        if (!http_call_json(j, &(struct http_request){.method = "POST", .url = url}, body, &response, &json))
+                return false;
+        json = evaluate(j, "the login", response.status, json);
+        const json_t *token = json_object_get(json, "token");
+        bool ok = json && find_network_service(j, json_object_get(token, "catalog"));
+        session.is_read_only = has_only_reader_role(json_object_get(token, "roles"));
+        json_decref(json);
+        text_copy(session.token, sizeof(session.token), ok ? response.subject_token : "");
+        redact_add(session.token, strlen(session.token));
+        return session.token[0] || job_fail(j, CLOUD_FAILED, "OpenStack answered the login without a token");
+}
+
+/* Calls the network service, and returns the response or NULL. `body` is NULL for a read. */
+static json_t *call(struct job *j, const char *path, json_t *body)
+{
+        char url[HTTP_URL_SIZE], what[PATH_SIZE];
+        struct http_request request = {.method = body ? "PUT" : NULL,
+                                       .url = url,
+                                       .header = "X-Auth-Token",
+                                       .header_value = session.token,
+                                       .assigns = body != NULL};
+        struct http_response response;
+        json_t *json;
+
+        text_format(what, sizeof(what), "%s %.*s", body ? "PUT" : "GET", (int)strcspn(path, "?"), path);
+        for (;;) {
+                bool is_new = !session.token[0];
+                if (is_new && !log_in(j))
+                        return NULL;
+                text_format(url, sizeof(url), "%s%s", session.network_url, path);
+                if (!http_call_json(j, &request, json_incref(body), &response, &json))
+                        return NULL;
+                if (response.status != 401 || is_new)
+                        return evaluate(j, what, response.status, json);
+                json_decref(json);
+                session.token[0] = '\0';
+        }
+}
+
+/* Returns the entries of a collection whose attribute has this value, or NULL. */
+static json_t *list(struct job *j, const char *collection, const char *attribute, const char *value)
+{
+        char path[PATH_SIZE];
+
+        text_format(path, sizeof(path), "/%s?%s=%s", collection, attribute, value);
+        json_t *json = call(j, path, NULL), *entries = json_object_get(json, collection);
+        entries = json_is_array(entries) ? json_incref(entries) : NULL;
+        json_decref(json);
+        if (!entries)
+                job_fail(j, CLOUD_FAILED, "OpenStack sent no list of %s", collection);
+        return entries;
+}
+
+static const char *first_ipv4(const json_t *port)
+{
+        json_t *fixed;
+        struct ip ip;
+
+        for (size_t i = 0; (fixed = json_array_get(json_object_get(port, "fixed_ips"), i)); i++)
+                if (ip_parse(json_get_string(fixed, "ip_address"), &ip) == 0 && ip.family == AF_INET)
+                        return json_get_string(fixed, "ip_address");
+        return NULL;
+}
+
+/* Finds the port of the address's interface, and the fixed address to which the floating IP is translated. */
+static bool find_self(struct job *j)
+{
+        char mac[JOB_MAC_SIZE];
+
+        if (j->memory->self[0])
+                return true;
+        json_t *ports = job_mac(j, mac) ? list(j, "ports", "mac_address", mac) : NULL;
+        const json_t *port = json_array_size(ports) == 1 ? json_array_get(ports, 0) : NULL;
+        const char *fixed = first_ipv4(port);
+        bool ok =
+                fixed ? job_keep_id(j, j->memory->network, fixed, "address") &&
+                                job_keep_id(j, j->memory->self, json_get_string(port, "id"), "port ID")
+                      : job_fail(j, CLOUD_REFUSED,
+                                 "the project does not have exactly one IPv4 port with the MAC address of %s",
+                                 j->subject->device);
+        json_decref(ports);
+        return ok;
+}
+
+static bool floating_read(struct job *j)
+{
+        json_t *entries = find_self(j) ? list(j, "floatingips", "floating_ip_address", j->ip) : NULL;
+        const json_t *entry = json_array_get(entries, 0);
+        bool ok = job_is_address(j, json_get_string(entry, "floating_ip_address"))
+                          ? job_keep_id(j, j->memory->object, json_get_string(entry, "id"), "floating IP") &&
+                                    job_found_at(j, json_get_string(entry, "port_id"))
+                          : job_fail(j, CLOUD_REFUSED, "%s is not a floating IP of the OpenStack project",
+                                     j->ip);
+
+        if (j->reply.place == CLOUD_HERE && strcmp(json_get_string(entry, "status"), "ACTIVE") != 0)
+                job_found(j, CLOUD_MOVING, "");
+        json_decref(entries);
+        return ok;
+}
+
+/* No update of a floating IP is known to change nothing, so the write permission is not fully tested. */
+static bool floating_check(struct job *j)
+{
+        json_t *entries = list(j, "floatingips", "port_id", j->memory->self), *entry;
+
+        for (size_t i = 0; (entry = json_array_get(entries, i)); i++)
+                if (strcmp(json_get_string(entry, "fixed_ip_address"), j->memory->network) == 0 &&
+                    !job_is_address(j, json_get_string(entry, "floating_ip_address")))
+                        job_fail(j, CLOUD_REFUSED, "%s already has the floating IP %s, and can have only one",
+                                 j->subject->device, json_get_string(entry, "floating_ip_address"));
+        json_decref(entries);
+        if (session.is_read_only)
+                job_fail(j, CLOUD_REFUSED,
+                         "the application credential has only the role reader, and needs the role member");
+        return j->reply.result == CLOUD_OK;
+}
+
+static bool floating_assign(struct job *j)
+{
+        char path[PATH_SIZE];
+
+        if (!j->memory->object[0] && !floating_read(j))
+                return false;
+        text_format(path, sizeof(path), "/floatingips/%s", j->memory->object);
+        json_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->memory->self, "fixed_ip_address",
+                                 j->memory->network);
+        json_t *json = body ? call(j, path, body) : NULL;
+        bool ok = json || job_fail(j, CLOUD_FAILED, "out of memory");
+        json_decref(json);
+        json_decref(body);
+        return ok;
+}
+
+const struct job_provider openstack_floating = {floating_read, floating_check, floating_assign};

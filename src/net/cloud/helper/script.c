@@ -1,0 +1,164 @@
+/* Runs the operator's program for any other provider; haven-cloud(7) describes the interface.
+ *
+ * The program stays in this process's group. To end the program together with its children, this process asks
+ * haven-core to kill that group. */
+#include "base/text.h"
+#include "base/child/environment.h"
+#include "net/cloud/helper/job.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#define OUTPUT_SIZE     1024
+#define PERMIT_EVERY_MS 250
+
+/* The program's standard input, output and error are files in memory, so it never blocks on them. */
+struct run {
+        int fd[3];
+        pid_t pid;
+        int status;
+};
+
+static int spawn(const struct job *j, const char *action, struct run *run)
+{
+        char *argv[PROVIDER_COMMAND_SIZE + 3], node[PROVIDER_ID_SIZE + 16], device[32];
+        char *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", node, device, NULL};
+        const char *word = j->account->command;
+        posix_spawn_file_actions_t actions;
+        size_t n = 0;
+
+        for (; n < j->account->command_words; word += strlen(word) + 1)
+                argv[n++] = (char *)word;
+        argv[n++] = (char *)action;
+        argv[n++] = (char *)j->ip;
+        argv[n] = NULL;
+        text_format(node, sizeof(node), "HAVEN_NODE=%s", j->account->node);
+        text_format(device, sizeof(device), "HAVEN_DEVICE=%s", j->subject->device);
+        for (int i = 0; i < 3; i++)
+                if ((run->fd[i] = memfd_create("script", MFD_CLOEXEC)) < 0)
+                        return errno;
+        if (pwrite(run->fd[0], j->credentials->text, j->credentials->size, 0) < 0)
+                return errno;
+        int error = posix_spawn_file_actions_init(&actions);
+        if (error)
+                return error;
+        for (int i = 0; i < 3 && !error; i++)
+                error = posix_spawn_file_actions_adddup2(&actions, run->fd[i], i);
+        if (!error)
+                error = posix_spawn(&run->pid, argv[0], &actions, NULL, argv, environment);
+        posix_spawn_file_actions_destroy(&actions);
+        return error;
+}
+
+/* Waits for the program. An assignment is abandoned as soon as this node may no longer assign. */
+static bool await_exit(struct job *j, const char *action, bool assigns, struct run *run)
+{
+        struct pollfd events[] = {{.fd = CLOUD_FD},
+                                  {.fd = (int)syscall(SYS_pidfd_open, run->pid, 0), .events = POLLIN}};
+        bool ok = true;
+
+        while (ok && waitpid(run->pid, &run->status, WNOHANG) != run->pid) {
+                if (poll(events, COUNT(events), PERMIT_EVERY_MS) > 0 && events[0].revents)
+                        kill(0, SIGKILL); /* haven-core has exited. */
+                if (events[1].revents)
+                        continue;
+                if (instant_reached(instant_now(), j->deadline))
+                        ok = job_fail(j, CLOUD_FAILED, "'%s %s' timed out", j->account->command, action);
+                else if (assigns)
+                        ok = job_permit(j);
+        }
+        if (events[1].fd >= 0)
+                close(events[1].fd);
+        j->reply.restart = !ok;
+        return ok;
+}
+
+static void read_output(int fd, char text[static OUTPUT_SIZE])
+{
+        ssize_t n = pread(fd, text, OUTPUT_SIZE - 1, 0);
+
+        while (n > 0 && (unsigned char)text[n - 1] <= ' ')
+                n--;
+        text[n > 0 ? n : 0] = '\0';
+}
+
+static bool evaluate(struct job *j, const char *action, const struct run *run)
+{
+        char error[OUTPUT_SIZE];
+        int code = WEXITSTATUS(run->status);
+
+        if (WIFSIGNALED(run->status))
+                return job_fail(j, CLOUD_FAILED, "'%s %s' was killed by signal %d", j->account->command,
+                                action, WTERMSIG(run->status));
+        read_output(run->fd[2], error);
+        return code == 0 || job_fail(j,
+                                     code == EX_NOPERM     ? CLOUD_REFUSED
+                                     : code == EX_TEMPFAIL ? CLOUD_THROTTLED
+                                                           : CLOUD_FAILED,
+                                     "'%s %s' failed with exit status %d%s%s", j->account->command, action,
+                                     code, error[0] ? ": " : "", error);
+}
+
+static bool run_action(struct job *j, const char *action, char output[static OUTPUT_SIZE])
+{
+        struct run run = {.fd = {-1, -1, -1}};
+        bool assigns = strcmp(action, "assign") == 0;
+
+        if (assigns && !job_permit(j))
+                return false;
+        int error = spawn(j, action, &run);
+        bool ok = error ? job_fail(j, error == EAGAIN || error == ENOMEM ? CLOUD_FAILED : CLOUD_REFUSED,
+                                   "cannot run %s as an unprivileged user: %s", j->account->command,
+                                   strerror(error))
+                        : await_exit(j, action, assigns, &run) && evaluate(j, action, &run);
+        read_output(run.fd[1], output);
+        for (int i = 0; i < 3; i++)
+                if (run.fd[i] >= 0)
+                        close(run.fd[i]);
+        return ok;
+}
+
+static bool script_read(struct job *j)
+{
+        static const char *const words[] = {[CLOUD_HERE] = "here",
+                                            [CLOUD_ELSEWHERE] = "elsewhere",
+                                            [CLOUD_NOWHERE] = "nowhere",
+                                            [CLOUD_MOVING] = "moving"};
+        char output[OUTPUT_SIZE];
+
+        if (!run_action(j, "status", output))
+                return false;
+        output[strcspn(output, "\r\n")] = '\0';
+        size_t n = strcspn(output, " ");
+        for (enum cloud_place place = CLOUD_HERE; place <= CLOUD_MOVING; place++)
+                if (strlen(words[place]) == n && strncmp(output, words[place], n) == 0)
+                        return job_found(j, place, output + n + strspn(output + n, " "));
+        return job_fail(j, CLOUD_FAILED,
+                        "'%s status' must print here, elsewhere, nowhere or moving, but printed '%s'",
+                        j->account->command, output);
+}
+
+static bool script_check(struct job *j)
+{
+        char output[OUTPUT_SIZE];
+
+        return run_action(j, "check", output);
+}
+
+static bool script_assign(struct job *j)
+{
+        char output[OUTPUT_SIZE];
+
+        j->deadline = instant_add(instant_now(), j->subject->timeout);
+        return run_action(j, "assign", output);
+}
+
+const struct job_provider script_provider = {script_read, script_check, script_assign};

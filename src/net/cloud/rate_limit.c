@@ -1,0 +1,64 @@
+/* The rate limits of the providers, and the token buckets that enforce them. */
+#include "net/cloud/rate_limit.h"
+
+#define THROTTLE_FIRST   span_s(1)
+#define THROTTLE_MOST    span_s(16)
+#define RETRY_AFTER_MOST span_s(300)
+/* The calls for one address in one interval, on average: a read, and in every second interval a check. */
+#define CALLS_PER_INTERVAL 2
+
+static const struct {
+        int64_t burst, refill_ms;
+} limits[PROVIDER_KINDS] = {
+        [PROVIDER_HETZNER_FLOATING] = {3600, 1000},
+        [PROVIDER_HETZNER_ALIAS] = {3600, 1000},
+        /* EC2's limit for calls that change something. Reads have a higher one. */
+        [PROVIDER_AWS_PRIVATE] = {50, 200},
+        [PROVIDER_AWS_ELASTIC] = {50, 200},
+        [PROVIDER_AWS_ROUTE] = {50, 200},
+        /* OpenStack has no general limit, so this one is an assumption. */
+        [PROVIDER_OPENSTACK_FLOATING] = {50, 200},
+};
+
+void cloud_budget_set(struct cloud_budget *b, enum provider_kind kind, size_t nodes)
+{
+        span refill = span_ms(limits[kind].refill_ms);
+
+        b->urgent.refill = span_times(refill, 2);
+        b->periodic.refill = span_times(refill, 2 * (int64_t)nodes);
+        b->urgent.depth = b->periodic.depth = span_times(refill, limits[kind].burst);
+}
+
+instant cloud_budget_next(const struct cloud_budget *b, bool urgent)
+{
+        const struct cloud_bucket *bucket = urgent ? &b->urgent : &b->periodic;
+
+        return instant_max(b->paused_until,
+                           instant_sub(instant_add(bucket->full_at, bucket->refill), bucket->depth));
+}
+
+void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsigned calls)
+{
+        struct cloud_bucket *bucket = urgent ? &b->urgent : &b->periodic;
+
+        bucket->full_at = instant_add(instant_max(bucket->full_at, now), span_times(bucket->refill, calls));
+}
+
+void cloud_budget_throttle(struct cloud_budget *b, instant now, span retry_after)
+{
+        span pause = cloud_backoff(++b->throttles, THROTTLE_FIRST, THROTTLE_MOST);
+
+        b->paused_until = instant_add(now, span_max(pause, span_min(retry_after, RETRY_AFTER_MOST)));
+}
+
+span cloud_budget_interval(const struct cloud_budget *b, size_t addresses)
+{
+        return span_times(b->periodic.refill, CALLS_PER_INTERVAL * (int64_t)addresses);
+}
+
+span cloud_backoff(unsigned failures, span first, span most)
+{
+        unsigned doublings = failures > 16 ? 16 : failures > 0 ? failures - 1 : 0;
+
+        return span_min(span_times(first, INT64_C(1) << doublings), most);
+}

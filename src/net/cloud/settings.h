@@ -1,0 +1,10 @@
+/* Converts the configuration of a virtual IP into the settings that haven-cloud needs, and fills in the
+ * providers' default URLs. */
+#pragma once
+
+#include "net/cloud/ipc.h"
+#include "config/config.h"
+
+/* Fills the account and the subject of a request, except for the subject's device. */
+void cloud_settings_make(const struct config_resource *config, const char *node,
+                         struct cloud_request *ret_request);

@@ -1,0 +1,47 @@
+/* Chooses the key for the packets to each peer during a key rotation (key_choice.h). */
+#include "net/heartbeat/key_choice.h"
+
+/* If this many consecutive messages from the peer acknowledge no new message of this node, the peer is
+ * assumed to be unable to decrypt this node's packets. The number is small, so that this node switches keys
+ * before the peer's failure timeout expires. */
+#define UNANSWERED_MAX 2
+
+void key_choice_renew(struct key_choice *c, const struct seal *seal)
+{
+        c->has_first = c->heard && c->key == seal->key[0].id;
+        /* Forget the last trial. It was sent with the previous first key, so its acknowledgment proves
+         * nothing about the new one. */
+        c->tried = 0;
+        c->until_try = 0;
+        c->unanswered = 0;
+}
+
+void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key, uint32_t echo)
+{
+        bool news = echo != c->echoed;
+
+        c->heard = true;
+        c->key = key;
+        c->echoed = echo;
+        c->unanswered = news ? 0 : c->unanswered + 1;
+        if (key == seal->key[0].id || (echo != 0 && echo == c->tried))
+                c->has_first = true;
+        else if (c->unanswered >= UNANSWERED_MAX)
+                /* The peer seems to have lost the first key, for example because its key file was
+                 * reverted. */
+                c->has_first = false;
+}
+
+size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq)
+{
+        if (seal->count < 2 || c->has_first)
+                return 0;
+        /* The peer's key is unknown, so alternate between both. */
+        if (!c->heard || c->key != seal->key[1].id)
+                return seq % 2;
+        if (c->until_try-- > 0)
+                return 1;
+        c->until_try = KEY_CHOICE_TRY - 1;
+        c->tried = seq;
+        return 0;
+}

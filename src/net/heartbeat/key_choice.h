@@ -1,0 +1,39 @@
+/* Chooses which of this node's two keys is used for the packets to a peer during a key rotation. These
+ * functions have no side effects.
+ *
+ * The first key in the file is preferred, but the peer's file may lack it for a long time. This node
+ * therefore uses the first key only when it knows that the peer has it. There are two ways to know that: the
+ * peer sends a packet with that key, or the peer acknowledges (echoes) the sequence number of a packet that
+ * was sent with that key. Until then, this node uses the second key, and occasionally sends a trial packet
+ * with the first. Two nodes can thus communicate as long as their files have a key in common, whichever of
+ * them got the new key first. */
+#pragma once
+
+#include "cluster/message.h"
+#include "net/heartbeat/cipher.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* One in this many messages (about every 5 s) is sent as a trial with the first key, and is lost if the peer
+ * lacks that key. */
+#define KEY_CHOICE_TRY 50
+
+/* The state for one peer. All zeros means that nothing is known about the peer. */
+struct key_choice {
+        bool heard;
+        uint32_t key;        /* ID of the key of the peer's last message */
+        bool has_first;      /* the peer can decrypt packets that use this node's first key */
+        uint32_t tried;      /* sequence number of the last trial message */
+        uint32_t until_try;  /* messages until the next trial */
+        uint32_t echoed;     /* the newest message of this node that the peer has echoed */
+        uint32_t unanswered; /* messages from the peer since `echoed` last changed */
+};
+
+/* Must be called when this node's keys have changed. */
+void key_choice_renew(struct key_choice *c, const struct seal *seal);
+/* Records that an authenticated message has arrived from the peer. `key` is the ID of the key that it used.
+ * `echo` is the sequence number of this process's message that the peer acknowledges in it, or 0 if none. */
+void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key, uint32_t echo);
+/* Returns the index into seal->key of the key for message `seq`. */
+size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq);

@@ -1,0 +1,489 @@
+/* The medium for UDP links (medium.h): unicast, multicast and broadcast.
+ *
+ * A multicast or broadcast link has a single socket. A unicast link has one socket per peer (udp_socket.h),
+ * for this reason: packets for a machine that is off wait in the kernel for ARP or neighbor discovery for up
+ * to three seconds, and fill the socket's send buffer. With a shared socket, they would block the packets for
+ * the running nodes (docs/rules.md, rule 32). All sockets of a link have the same address and port, because
+ * nodes identify senders by their address. If a socket cannot be opened, for example because this node's
+ * address is missing, this is retried every second.
+ *
+ * Every packet names the one node that it is meant for, even on a multicast or broadcast link. The other
+ * nodes receive it too, and transport.c drops it there. */
+#include "base/net/vrf.h"
+#include "config/node_overrides.h"
+#include "net/heartbeat/medium.h"
+#include "net/heartbeat/udp_socket.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <linux/errqueue.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define RETRY_MS 1000
+/* Limits on what is read from one socket in one event loop iteration, so that a flood does not starve the
+ * timers. */
+#define ERRORS_A_TURN  64
+#define PACKETS_A_TURN 8
+
+struct peer {
+        struct ip ip; /* family 0: the node is not on this link */
+        struct sockaddr_storage to;
+        socklen_t to_size;
+        int error;
+        bool from_network; /* `error` came from ICMP, and only a packet from the peer clears it */
+};
+
+/* An open socket. It is allocated separately from struct link, because libuv closes its handle
+ * asynchronously. */
+struct door {
+        uv_poll_t poll;
+        struct link *link;
+        int fd;
+        bool closed;
+};
+
+struct link {
+        struct udp_links *links;
+        bool used;
+        int index; /* index in config.link */
+        struct udp_place place;
+        bool open; /* false: the sockets could not be opened yet */
+        /* indexed by peer; multicast and broadcast use only this node's entry */
+        struct door *door[NODES_MAX];
+        int error; /* error of this node's own end */
+        struct peer peer[NODES_MAX];
+};
+
+struct udp_links {
+        struct medium medium;
+        uv_loop_t *loop;
+        struct medium_hooks hooks;
+        int self;
+        int node_count;
+        struct link link[LINKS_MAX]; /* indexed like config.link */
+        uv_timer_t retry;
+        int handles; /* open handles; this structure is freed when the last one closes */
+        bool freed;
+        uint8_t buffer[]; /* hooks.most + 1 bytes */
+};
+
+/* --- Error state of each direction --- */
+
+static void set_own_error(struct link *l, int error)
+{
+        if (l->error == error)
+                return;
+        l->error = error;
+        if (l->links->hooks.on_change)
+                l->links->hooks.on_change(l->links->hooks.user, MEDIUM_NODE_SELF, l->index, error);
+}
+
+static void set_peer_error(struct link *l, int node, int error, bool from_network)
+{
+        struct peer *p = &l->peer[node];
+
+        p->from_network = from_network;
+        if (p->error == error)
+                return;
+        p->error = error;
+        if (l->links->hooks.on_change)
+                l->links->hooks.on_change(l->links->hooks.user, node, l->index, error);
+}
+
+static int find_peer(const struct link *l, const struct ip *ip)
+{
+        for (int i = 0; i < l->links->node_count; i++)
+                if (l->peer[i].ip.family != 0 && ip_equal(&l->peer[i].ip, ip))
+                        return i;
+        return -1;
+}
+
+/* --- Receiving --- */
+
+static void take_error(struct link *l, const struct ip *to, const struct sock_extended_err *e)
+{
+        const struct medium_hooks *hooks = &l->links->hooks;
+        int node = find_peer(l, to);
+
+        /* Ignore EMSGSIZE, which is not a fault of the link. The kernel has now learned the path MTU, and
+         * fragments the next packet. */
+        if (node == -1 || e->ee_errno == EMSGSIZE)
+                return;
+        if (e->ee_errno != ECONNREFUSED)
+                set_peer_error(l, node, -(int)e->ee_errno, true);
+        else if (hooks->on_unreachable)
+                hooks->on_unreachable(hooks->user, node, l->index);
+}
+
+/* Reads one entry of the error queue, and returns false if the queue is empty. Unlike the socket's pending
+ * error, the entry names the packet's destination (ip(7), IP_RECVERR). */
+static bool read_error(const struct door *d)
+{
+        struct sockaddr_storage to;
+        union {
+                struct cmsghdr align;
+                char bytes[512];
+        } control;
+        struct msghdr m = {.msg_name = &to,
+                           .msg_namelen = sizeof(to),
+                           .msg_control = &control,
+                           .msg_controllen = sizeof(control)};
+        struct ip ip;
+
+        if (recvmsg(d->fd, &m, MSG_ERRQUEUE) == -1)
+                return false;
+        ip_from_sockaddr((struct sockaddr *)&to, &ip);
+        for (struct cmsghdr *c = CMSG_FIRSTHDR(&m); c; c = CMSG_NXTHDR(&m, c))
+                if ((c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_RECVERR) ||
+                    (c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_RECVERR))
+                        take_error(d->link, &ip, (const struct sock_extended_err *)CMSG_DATA(c));
+        return true;
+}
+
+static void read_errors(const struct door *d)
+{
+        int pending;
+        socklen_t size = sizeof(pending);
+
+        for (int i = 0; i < ERRORS_A_TURN && !d->closed && read_error(d); i++)
+                ;
+        /* Reading SO_ERROR clears it. A pending error would wake the event loop forever. */
+        if (!d->closed)
+                getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &pending, &size);
+}
+
+/* Reads and delivers one packet. Returns false if none was available. */
+static bool read_packet(const struct door *d)
+{
+        struct link *l = d->link;
+        struct udp_links *u = l->links;
+        struct sockaddr_storage from;
+        socklen_t from_size = sizeof(from);
+        struct ip ip;
+
+        ssize_t n = recvfrom(d->fd, u->buffer, u->hooks.most + 1, 0, (struct sockaddr *)&from, &from_size);
+        if (n == -1)
+                return false;
+        instant received = instant_now();
+        ip_from_sockaddr((struct sockaddr *)&from, &ip);
+        int node = find_peer(l, &ip);
+        if (node == -1) {
+                if (u->hooks.on_refused)
+                        u->hooks.on_refused(u->hooks.user, MEDIUM_NODE_NONE, l->index, PACKET_STRANGER, &ip,
+                                            received);
+                return true;
+        }
+        if (node == u->self && l->place.kind != LINK_UDP)
+                return true; /* This is the node's own multicast or broadcast. */
+        if (l->peer[node].from_network)
+                set_peer_error(l, node, 0, false);
+        u->hooks.on_packet(u->hooks.user, node, l->index, &ip, u->buffer, (size_t)n, received);
+        return true;
+}
+
+/* Handles a readable socket. Several packets are read per call, because a busy haven-core has long event loop
+ * iterations and sends many messages in each. If it read only one packet per iteration, the replies would
+ * pile up. It would eventually read them only after the lease that they renew has expired. */
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+        const struct door *d = poll->data;
+
+        if (status < 0)
+                read_errors(d);
+        for (int i = 0; i < PACKETS_A_TURN && !d->closed && read_packet(d); i++)
+                ;
+        /* libuv stops polling after POLLERR, which the error queue raises. */
+        if (status < 0 && !d->closed)
+                uv_poll_start(poll, UV_READABLE, on_readable);
+}
+
+/* --- Sockets --- */
+
+static void on_door_closed(uv_handle_t *handle);
+
+static void door_close(struct door *d)
+{
+        d->closed = true;
+        uv_close((uv_handle_t *)&d->poll, on_door_closed);
+        close(d->fd);
+}
+
+/* Starts polling the socket. Takes ownership of `fd`, and closes it on failure. */
+static int door_open(struct link *l, int fd, struct door **ret_door)
+{
+        struct door *d = calloc(1, sizeof(*d));
+        int error = d ? uv_poll_init(l->links->loop, &d->poll, fd) : -ENOMEM;
+
+        if (error) {
+                close(fd);
+                free(d);
+                return error;
+        }
+        d->link = l;
+        d->fd = fd;
+        d->poll.data = d;
+        l->links->handles++;
+        error = uv_poll_start(&d->poll, UV_READABLE, on_readable);
+        assert(error == 0); /* It fails only for a handle that is closing. */
+        *ret_door = d;
+        return 0;
+}
+
+/* Returns whether the link needs a socket in l->door[node]. */
+static bool has_door(const struct link *l, int node)
+{
+        bool is_self = node == l->links->self;
+
+        return l->place.kind == LINK_UDP ? l->peer[node].ip.family != 0 && !is_self : is_self;
+}
+
+static void link_close(struct link *l)
+{
+        for (int i = 0; i < NODES_MAX; i++)
+                if (l->door[i]) {
+                        door_close(l->door[i]);
+                        l->door[i] = NULL;
+                }
+        l->open = false;
+}
+
+static int link_open(struct link *l)
+{
+        int fds[NODES_MAX], n = 0, taken = 0;
+
+        for (int i = 0; i < l->links->node_count; i++)
+                n += has_door(l, i);
+        l->place.vrf = vrf_of(&l->place.own);
+        int error = udp_sockets_open(&l->place, fds, n);
+        if (error)
+                return error;
+        for (int i = 0; i < l->links->node_count && !error; i++)
+                if (has_door(l, i))
+                        error = door_open(l, fds[taken++], &l->door[i]);
+        l->open = !error;
+        if (!error)
+                return 0;
+        while (taken < n)
+                close(fds[taken++]);
+        link_close(l);
+        return error;
+}
+
+static void on_retry(uv_timer_t *timer);
+
+static void open_missing(struct udp_links *u)
+{
+        bool missing = false;
+
+        for (int i = 0; i < LINKS_MAX && !u->freed; i++) {
+                struct link *l = &u->link[i];
+                if (!l->used)
+                        continue;
+                if (!l->open)
+                        set_own_error(l, link_open(l));
+                missing = missing || !l->open;
+        }
+        if (missing && !u->freed)
+                uv_timer_start(&u->retry, on_retry, RETRY_MS, 0);
+}
+
+static void on_retry(uv_timer_t *timer)
+{
+        open_missing(timer->data);
+}
+
+/* --- Creation and destruction --- */
+
+static void peer_init(struct peer *p, const struct ip *ip, const struct udp_place *place)
+{
+        p->ip = *ip;
+        p->to_size = ip_to_sockaddr(ip, place->port, &p->to);
+}
+
+static void link_init(struct link *l, struct udp_links *u, int index, const struct config *config)
+{
+        const struct config_link *from = &config->link[index];
+        const struct ip *own = config_link_local_ip(config, index, u->self);
+
+        l->links = u;
+        l->index = index;
+        l->used = own != NULL; /* No address: the link is not UDP, or this node is not on it. */
+        if (!own)
+                return;
+        l->place = (struct udp_place){.kind = from->kind,
+                                      .own = *own,
+                                      .all = config_link_all(config, index, u->self),
+                                      .port = config->port,
+                                      .ttl = config->multicast_ttl};
+        for (int i = 0; i < (int)config->node_count; i++) {
+                const struct ip *ip = config_link_ip(config, index, i);
+                if (ip)
+                        peer_init(&l->peer[i], ip, &l->place);
+        }
+}
+
+static int udp_create(uv_loop_t *loop, const struct config *config, int self,
+                      const struct medium_hooks *hooks, struct medium **ret_medium)
+{
+        struct udp_links *u = calloc(1, sizeof(*u) + hooks->most + 1);
+
+        if (!u)
+                return -ENOMEM;
+        u->medium.kind = &medium_udp;
+        u->loop = loop;
+        u->hooks = *hooks;
+        u->self = self;
+        u->node_count = (int)config->node_count;
+        for (int i = 0; i < (int)config->link_count; i++)
+                link_init(&u->link[i], u, i, config);
+        int error = uv_timer_init(loop, &u->retry);
+        if (error) {
+                free(u);
+                return error;
+        }
+        u->handles = 1;
+        u->retry.data = u;
+        *ret_medium = &u->medium;
+        open_missing(u);
+        return 0;
+}
+
+static void handle_closed(struct udp_links *u)
+{
+        if (--u->handles == 0)
+                free(u);
+}
+
+static void on_door_closed(uv_handle_t *handle)
+{
+        struct door *d = handle->data;
+        struct udp_links *u = d->link->links;
+
+        free(d);
+        handle_closed(u);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+        handle_closed(handle->data);
+}
+
+static struct udp_links *links_of(struct medium *m)
+{
+        assert(m->kind == &medium_udp);
+        return (struct udp_links *)m;
+}
+
+static void udp_free(struct medium *m)
+{
+        struct udp_links *u = links_of(m);
+
+        u->freed = true;
+        for (int i = 0; i < LINKS_MAX; i++)
+                link_close(&u->link[i]);
+        uv_close((uv_handle_t *)&u->retry, on_timer_closed);
+}
+
+/* --- Sending --- */
+
+/* Sends one packet. Returns 0, or a negative errno that concerns this packet. */
+static int send_to(int fd, const struct peer *p, const uint8_t *bytes, size_t n)
+{
+        const struct sockaddr *to = (const struct sockaddr *)&p->to;
+
+        /* Try twice. The first sendto() can fail only to report an ICMP error for an earlier packet, and this
+         * packet is then not sent. That error is not lost: it is also in the socket's error queue, from which
+         * on_readable() attributes it to the right peer. */
+        if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
+                return 0;
+        if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
+                return 0;
+        return -errno;
+}
+
+/* Closes the link's sockets, schedules a retry, and returns `error`. When an interface disappears, so do the
+ * socket's binding and multicast membership, and a new socket is needed when it returns. */
+static int lose(struct link *l, int error)
+{
+        link_close(l);
+        uv_timer_start(&l->links->retry, on_retry, RETRY_MS, 0);
+        set_own_error(l, error);
+        return error;
+}
+
+static int tell_all(struct link *l, const uint8_t *bytes, size_t n)
+{
+        int error = udp_socket_tell_all(l->door[l->links->self]->fd, &l->place, bytes, n);
+
+        if (error && error != -EAGAIN && error != -ENOBUFS)
+                return lose(l, udp_address_is_here(&l->place.own) ? error : -EADDRNOTAVAIL);
+        set_own_error(l, error);
+        return error;
+}
+
+static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
+{
+        struct udp_links *u = links_of(m);
+        struct link *l = &u->link[link];
+        struct peer *p = &l->peer[node];
+
+        assert(node != u->self && l->used && p->ip.family != 0);
+        if (!l->open)
+                return l->error;
+        if (vrf_of(&l->place.own) != l->place.vrf) /* The address has entered or left a VRF. */
+                return lose(l, -EADDRNOTAVAIL);
+        if (l->place.kind != LINK_UDP)
+                return tell_all(l, bytes, n);
+        int error = send_to(l->door[node]->fd, p, bytes, n);
+        if (error && udp_socket_is_lost(l->door[node]->fd, &l->place.own))
+                return lose(l, -EADDRNOTAVAIL);
+        if (error && !udp_address_is_here(&l->place.own)) {
+                set_own_error(l, -EADDRNOTAVAIL);
+                return -EADDRNOTAVAIL;
+        }
+        if (error == -EAGAIN && p->from_network)
+                /* The send buffer is full of packets for a machine that does not respond. Keep reporting the
+                 * ICMP error, which is the real cause. */
+                return p->error;
+        if (error) {
+                set_peer_error(l, node, error, false);
+                return error;
+        }
+        set_own_error(l, 0);
+        if (!p->from_network)
+                set_peer_error(l, node, 0, false);
+        return 0;
+}
+
+static void udp_send_test(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
+{
+        struct udp_links *u = links_of(m);
+        const struct link *l = &u->link[link];
+
+        if (!l->open)
+                return;
+        if (l->place.kind == LINK_UDP)
+                (void)send_to(l->door[node]->fd, &l->peer[node], bytes, n);
+        else
+                (void)udp_socket_tell_all(l->door[u->self]->fd, &l->place, bytes, n);
+}
+
+static int udp_error(const struct medium *m, int node, int link)
+{
+        const struct link *l = &links_of((struct medium *)m)->link[link];
+
+        return l->error ? l->error : l->peer[node].error;
+}
+
+const struct medium_kind medium_udp = {
+        .carries = 1U << LINK_UDP | 1U << LINK_MULTICAST | 1U << LINK_BROADCAST,
+        .create = udp_create,
+        .free = udp_free,
+        .send = udp_send,
+        .send_test = udp_send_test,
+        .error = udp_error,
+};

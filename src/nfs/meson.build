@@ -1,3 +1,0 @@
-# NFS servers of groups: ganesha, set up and looked after by this program.
-haven_nfs = executable('haven-nfs', 'main.c', 'ask.c', 'exports.c', 'locks.c', 'notify.c', 'process.c', 'settings.c',
-                       dependencies: [agent], link_whole: helper_lib, include_directories: inc, install: true, install_dir: libexecdir)

@@ -1,0 +1,291 @@
+/* Opens, reads and writes the arbiter disk for the helper processes and for `haven disk`, and recognizes
+ * foreign data on it. */
+#include "quorum/disk/device.h"
+
+#include "base/io.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* How often a node's records are reread while they are torn (partly written) and still changing. No haven
+ * node writes fast enough to disturb this many reads in a row. */
+#define COLLECTS_MAX 16
+
+/* --- Opening --- */
+
+static int open_fd(const char *path, int flags, bool *ret_direct)
+{
+        int fd = open(path, flags | O_DIRECT);
+
+        *ret_direct = fd != -1;
+        if (fd == -1 && errno == EINVAL)
+                fd = open(path, flags);
+        return fd == -1 ? -errno : fd;
+}
+
+static int measure(struct area *a, char why[static AREA_TEXT])
+{
+        struct stat is;
+
+        if (fstat(a->fd, &is) == -1)
+                return -errno;
+        a->block_device = S_ISBLK(is.st_mode);
+        if (!a->block_device && !S_ISREG(is.st_mode)) {
+                snprintf(why, AREA_TEXT, "is neither a block device nor a file; check the path");
+                return -EINVAL;
+        }
+        a->bytes = (uint64_t)is.st_size;
+        if (a->block_device && ioctl(a->fd, BLKGETSIZE64, &a->bytes) == -1)
+                return -errno;
+        return 0;
+}
+
+int area_open(struct area *a, const char *path, bool write, char why[static AREA_TEXT])
+{
+        int flags = O_CLOEXEC | O_NOCTTY | (write ? O_RDWR | O_DSYNC : O_RDONLY);
+
+        why[0] = '\0';
+        *a = (struct area){0};
+        a->fd = open_fd(path, flags, &a->direct);
+        int error = a->fd < 0 ? a->fd : measure(a, why);
+        if (error && why[0] == '\0')
+                snprintf(why, AREA_TEXT, "cannot be opened: %s", strerror(-error));
+        if (error)
+                area_close(a);
+        return error;
+}
+
+void area_close(struct area *a)
+{
+        if (a->fd >= 0)
+                close(a->fd);
+        a->fd = -1;
+}
+
+/* --- Block I/O --- */
+
+int area_read(const struct area *a, uint64_t at, uint8_t *bytes, size_t n)
+{
+        return io_pread_all(a->fd, bytes, n, at);
+}
+
+int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n)
+{
+        return io_pwrite_all(a->fd, bytes, n, at);
+}
+
+/* Reads a record or a message of variable length at offset `at`. Reads the first block, calls `length` on
+ * that block to get the total length, and then reads the rest. */
+static int read_piece(const struct area *a, uint64_t at, uint8_t *bytes,
+                      size_t (*length)(const uint8_t block[static DISK_BLOCK]), size_t *ret_n)
+{
+        int error = area_read(a, at, bytes, DISK_BLOCK);
+
+        if (error)
+                return error;
+        *ret_n = length(bytes);
+        return *ret_n == DISK_BLOCK ? 0
+                                    : area_read(a, at + DISK_BLOCK, bytes + DISK_BLOCK, *ret_n - DISK_BLOCK);
+}
+
+static int collect(const struct area *a, uint8_t node, uint8_t *bytes, size_t n[static 2])
+{
+        int error = 0;
+
+        for (unsigned i = 0; i < 2 && !error; i++)
+                error = read_piece(a, disk_record_place(node, i), bytes + i * (size_t)DISK_RECORD,
+                                   disk_record_length, &n[i]);
+        return error;
+}
+
+static bool any_torn(const struct disk_header *h, uint8_t node, const uint8_t *bytes,
+                     const size_t n[static 2])
+{
+        static const struct disk_keys no_keys; /* The checksum reveals a torn write, so no key is needed. */
+        struct disk_record r;
+        bool torn = false;
+
+        for (unsigned i = 0; i < 2; i++)
+                torn |= disk_record_decode(bytes + i * (size_t)DISK_RECORD, n[i], h->uuid, node, &no_keys,
+                                           &r) == DISK_TORN;
+        return torn;
+}
+
+/* A node overwrites its two records alternately, possibly while this function reads them. If both records are
+ * intact, one pass is enough: every write that finished before the pass began is either one of the two
+ * records or older than they are. If one record is torn (partly written), the other record may have been
+ * overwritten after it was read, so the newest finished write could be missed. In that case both records are
+ * reread, until neither is torn or two passes in a row return the same bytes. This is the "double collect" of
+ * Afek et al., "Atomic Snapshots of Shared Memory". */
+int area_read_records(const struct area *a, const struct disk_header *h, uint8_t node, uint8_t *bytes,
+                      size_t ret_n[static 2])
+{
+        static _Alignas(DISK_BLOCK) uint8_t before[2 * DISK_RECORD];
+        size_t before_n[2];
+        int error = collect(a, node, bytes, ret_n);
+
+        for (unsigned tries = 0; !error && any_torn(h, node, bytes, ret_n); tries++) {
+                if (tries == COLLECTS_MAX)
+                        return -EAGAIN;
+                memcpy(before, bytes, sizeof(before));
+                memcpy(before_n, ret_n, sizeof(before_n));
+                error = collect(a, node, bytes, ret_n);
+                if (!error && before_n[0] == ret_n[0] && before_n[1] == ret_n[1] &&
+                    memcmp(before, bytes, ret_n[0]) == 0 &&
+                    memcmp(before + DISK_RECORD, bytes + DISK_RECORD, ret_n[1]) == 0)
+                        break;
+        }
+        return error;
+}
+
+int area_read_mail(const struct area *a, uint8_t from, uint8_t to, uint8_t *bytes, size_t *ret_n)
+{
+        return read_piece(a, disk_mail_place(from, to), bytes, disk_mail_length, ret_n);
+}
+
+/* --- Recognizing foreign data --- */
+
+/* Signatures of file systems and other formats, used to name them in messages. area_recognise() also detects
+ * data that has no entry here, except for metadata that is stored only at the end of the device (DRBD, old
+ * RAID formats). */
+static const struct mark {
+        uint32_t at;
+        uint8_t n;
+        const char *bytes;
+        const char *name;
+} marks[] = {
+        {0x438, 2, "\x53\xef", "an ext2, ext3 or ext4 file system"},
+        {0, 4, "XFSB", "an XFS file system"},
+        {0x10040, 8, "_BHRfS_M", "a Btrfs file system"},
+        {0, 4, "LUKS", "a LUKS volume"},
+        {0x218, 8, "LVM2 001", "an LVM physical volume"},
+        {0x18, 8, "LVM2 001", "an LVM physical volume"},
+        {0x1000, 4, "\xfc\x4e\x2b\xa9", "a member of a RAID array"},
+        {0, 4, "\xfc\x4e\x2b\xa9", "a member of a RAID array"},
+        {0xff6, 10, "SWAPSPACE2", "swap space"},
+        {0x200, 8, "EFI PART", "a partition table (GPT)"},
+        {0x1fe, 2, "\x55\xaa", "a partition table or a boot sector"},
+        {0x8001, 5, "CD001", "an ISO 9660 file system"},
+        {0x10000, 4, "\x01\x16\x19\x70", "a GFS2 file system"},
+        {0x10034, 6, "ReIsEr", "a ReiserFS file system"},
+        {0x8000, 4, "JFS1", "a JFS file system"},
+        {0x8001, 5, "BEA01", "a UDF file system"},
+        {0x1018, 8, "\xc6\x85\x73\xf6\x4e\x1a\x45\xca", "a bcache device"},
+        {0x2000, 6, "OCFSV2", "an OCFS2 file system"},
+        {0, 8, "SBD_SBD_", "an SBD header"},
+        {0, 4, "\x10\x20\x21\x12", "a sanlock lease area"},
+        {0, 4, "\x10\x20\x15\x06", "a sanlock lease area"},
+};
+
+#define CHUNK (64 * DISK_BLOCK)
+/* Bytes to read from the start of the device, enough to include every signature in `marks`. */
+#define LOOK (17 * DISK_BLOCK)
+
+static bool has_mark(const struct area *a, char what[static AREA_TEXT])
+{
+        static _Alignas(DISK_BLOCK) uint8_t bytes[LOOK];
+
+        memset(bytes, 0, sizeof(bytes));
+        for (size_t at = 0; at < LOOK; at += DISK_BLOCK)
+                if (area_read(a, at, bytes + at, DISK_BLOCK) != 0)
+                        break; /* The device ends here, or cannot be read further. */
+        for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+                if (memcmp(bytes + marks[i].at, marks[i].bytes, marks[i].n) == 0) {
+                        snprintf(what, AREA_TEXT, "%s", marks[i].name);
+                        return true;
+                }
+        return false;
+}
+
+static size_t first_set(const uint8_t *bytes)
+{
+        size_t i = 0;
+
+        while (bytes[i] == 0)
+                i++;
+        return i;
+}
+
+bool area_recognise(const struct area *a, char what[static AREA_TEXT])
+{
+        static _Alignas(DISK_BLOCK) uint8_t bytes[CHUNK];
+        uint64_t end = a->bytes - a->bytes % DISK_BLOCK;
+
+        if (has_mark(a, what))
+                return true;
+        if (end > DISK_BYTES(DISK_NODES_MAX))
+                end = DISK_BYTES(DISK_NODES_MAX);
+        for (uint64_t at = 0; at < end; at += CHUNK) {
+                size_t n = end - at < CHUNK ? (size_t)(end - at) : CHUNK;
+                int error = area_read(a, at, bytes, n);
+                if (!error && bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0)
+                        continue;
+                if (!error && at == 0 && memcmp(bytes, DISK_MAGIC, sizeof(DISK_MAGIC) - 1) == 0)
+                        return false;
+                if (error)
+                        snprintf(what, AREA_TEXT, "unreadable data at byte %llu (%s)", (unsigned long long)at,
+                                 strerror(-error));
+                else
+                        snprintf(what, AREA_TEXT, "unknown data at byte %llu",
+                                 (unsigned long long)at + first_set(bytes));
+                return true;
+        }
+        return false;
+}
+
+/* --- Validating the header --- */
+
+static int judge_header(const struct area *a, const struct disk_header *h, const char *cluster,
+                        uint8_t node_count, char why[static AREA_TEXT])
+{
+        if (strcmp(h->cluster, cluster) != 0)
+                snprintf(
+                        why, AREA_TEXT,
+                        "belongs to cluster %s, not to %s; use another device, or reinitialize this device with 'haven disk init'",
+                        h->cluster, cluster);
+        else if (h->node_count < node_count)
+                snprintf(
+                        why, AREA_TEXT,
+                        "was initialized for %u nodes, but the cluster needs %u; stop havend on all nodes, then run 'haven disk init'",
+                        h->node_count, node_count);
+        else if (a->bytes < DISK_BYTES(h->node_count))
+                snprintf(why, AREA_TEXT,
+                         "is smaller than when 'haven disk init' initialized it; restore its size");
+        else
+                return 0;
+        return -EINVAL;
+}
+
+int area_identify(const struct area *a, const char *cluster, uint8_t node_count,
+                  struct disk_header *ret_header, char why[static AREA_TEXT])
+{
+        static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+        char what[AREA_TEXT];
+        int error = area_read(a, 0, block, sizeof(block));
+
+        if (error) {
+                snprintf(why, AREA_TEXT, "cannot be read: %s",
+                         error == -ENODATA ? "it is empty" : strerror(-error));
+                return error;
+        }
+        enum disk_refusal is = disk_header_decode(block, ret_header);
+        if (is == DISK_OK)
+                return judge_header(a, ret_header, cluster, node_count, why);
+        if (has_mark(a, what))
+                snprintf(why, AREA_TEXT,
+                         "contains %.160s and cannot be used as an arbiter disk; use an empty device", what);
+        else if (is == DISK_NOT_OURS || is == DISK_BLANK)
+                snprintf(
+                        why, AREA_TEXT,
+                        "is not initialized; run 'haven disk init DEVICE -c CONFIGURATION' once, on one node");
+        else
+                snprintf(why, AREA_TEXT, "has an invalid header: %s", disk_refusal_text(is));
+        return -EINVAL;
+}

@@ -1,0 +1,49 @@
+/* The shared memory through which haven-core passes one operation at a time to haven-disk.
+ *
+ * haven-core fills in the request fields and sends the operation's number over a socket. haven-disk performs
+ * the operation, fills in the result fields and sends the number back. The process that last received the
+ * number owns the whole structure. The buffers are aligned for O_DIRECT. */
+#pragma once
+
+#include "quorum/disk/device.h"
+
+#include <stdint.h>
+
+#define EXCHANGE_SOCKET 3 /* File descriptor numbers in haven-disk. */
+#define EXCHANGE_MEMORY 0
+
+enum exchange_state {
+        EXCHANGE_WAITING, /* Waiting for the previous haven-disk, which may still be writing. */
+        EXCHANGE_REFUSED, /* The device cannot be used; `why` has the reason. */
+        EXCHANGE_OPEN,
+        EXCHANGE_DONE, /* Operation `number` has finished. */
+};
+
+/* A message from haven-disk to haven-core. In the other direction, only the number is sent. */
+struct exchange_word {
+        uint32_t state;
+        uint32_t number;
+};
+
+struct exchange {
+        /* Set by haven-core. */
+        uint32_t write_n; /* Length of this node's record to write, or 0 for none. */
+        uint32_t write_which;
+        uint32_t mail_n[DISK_NODES_MAX]; /* Length of the message to each node, or 0 for none. */
+        /* Set by haven-disk. */
+        struct disk_header header;
+        uint8_t block_device, direct;
+        char why[AREA_TEXT];
+        int32_t write_error, mail_error, read_error; /* 0 or a negative errno. */
+        int64_t read_began_us, read_ended_us;        /* CLOCK_BOOTTIME */
+        size_t read_n[DISK_NODES_MAX][2];
+        size_t got_n[DISK_NODES_MAX];
+        /* The write test. */
+        uint8_t test_write; /* Set by haven-core: write the scratch block after a successful read. */
+        int32_t test_error; /* Set by haven-disk: 0 or a negative errno. */
+
+        _Alignas(DISK_BLOCK) uint8_t write[DISK_RECORD];
+        _Alignas(DISK_BLOCK) uint8_t mail[DISK_NODES_MAX][DISK_MAIL];
+        _Alignas(DISK_BLOCK) uint8_t read[DISK_NODES_MAX][2 * DISK_RECORD];
+        _Alignas(DISK_BLOCK) uint8_t got[DISK_NODES_MAX][DISK_MAIL];
+};

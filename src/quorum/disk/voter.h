@@ -1,0 +1,141 @@
+/* The voting algorithm of the disk arbiter. A disk cannot vote by itself, so the nodes derive its vote from
+ * records that they write to it.
+ *
+ * This is Disk Paxos (Gafni and Lamport, "Disk Paxos", 2003) with a single disk. Each node writes its own
+ * record and then reads the records of all others. If two nodes do this concurrently, at least one of them
+ * sees the other's write. This provides the guarantees that cluster/arbiter/arbiter.h requires for its two main
+ * requests:
+ *
+ * VOTE: A candidate for leader writes a ballot for the election's term, and then reads. The ballot fails if
+ * another node's record has the same or a higher term (rules.md rule 21). The answer also gives an age, which
+ * is the time since any lease can last have been renewed. To be safe, every change to a record counts as a
+ * renewal and resets that age.
+ *
+ * RENEW: The leader writes a renewal of its lease, and then reads. The renewal fails under the same condition
+ * as a ballot. The new lease period is counted from before the write. The leader may rely on the lease only
+ * after the read, however, because a candidate whose ballot reached the disk first may not have seen the
+ * renewal.
+ *
+ * Each record also carries the node's latest copy of the replicated state ("document"), and the newest copy
+ * on the disk wins (rule 22).
+ *
+ * This module makes no system calls, reads no clock and allocates no memory. The caller (disk_arbiter.c in
+ * haven-core) performs one operation at a time: at most one write, followed by a read of all records. The
+ * caller must report the result before it begins the next operation. Before the first operation, the caller
+ * must ensure that no operation of an earlier run (incarnation) of this node is still in progress. */
+#pragma once
+
+#include "base/instant.h"
+#include "cluster/arbiter/arbiter.h"
+#include "quorum/disk/format.h"
+
+#include <stdbool.h>
+
+#define VOTER_TEXT 160
+
+/* A node's record as it was last read. */
+struct voter_peer {
+        bool there; /* The node has written at least one record. */
+        struct incarnation writer;
+        uint64_t seq;
+        uint32_t term;
+        enum disk_kind kind;
+        struct version version;
+        uint64_t written;
+        /* When a read last found the record changed; the actual write was no later than this. The first read
+         * counts as a change, because the record's age is unknown then. */
+        instant changed;
+        instant renewed; /* When a new renewal was last seen, or INSTANT_LONG_AGO. */
+        /* How long after `changed` other nodes must not override the record; 0 means the failure timeout. */
+        span promise;
+};
+
+struct disk_voter {
+        uint8_t self;
+        uint8_t node_count; /* Number of slots, including those that no node uses. */
+        struct incarnation writer;
+        span interval; /* Time between reads while there is no request. */
+
+        /* The first valid read of all records is complete. No request is processed before that, because the
+         * node must first know its own record. */
+        bool ready;
+        /* The record of each node. For this node, `of[self]` is the last write that is known to have reached
+         * the disk. */
+        struct voter_peer of[DISK_NODES_MAX];
+        bool written;        /* This incarnation has attempted a write. */
+        bool reseal;         /* This node's records must be rewritten with the current key. */
+        unsigned next_which; /* Which of this node's two records is written next. */
+        uint64_t last_seq;   /* Sequence number of the latest write, even if it failed. */
+        uint16_t kept_n;     /* Length of `kept`, the replicated state in this node's record. */
+        struct version kept_version;
+        uint8_t kept[DOCUMENT_BYTES_MAX];
+        struct version newest; /* The newest version of the replicated state in any record. */
+        struct document newest_document;
+        bool newest_readable;
+
+        /* The pending request, or ARBITER_NOTHING. Its replicated state is in `asked_document`. */
+        struct arbiter_question question;
+        uint16_t asked_document_n;
+        uint8_t asked_document[DOCUMENT_BYTES_MAX];
+
+        bool usable; /* The last read was valid. If not, `text` has the reason. */
+        bool busy;
+        struct { /* The operation in progress. */
+                instant began;
+                bool wrote;
+                struct disk_record record;
+                struct arbiter_question question;
+        } op;
+        instant read_due;
+        span took;             /* Duration of the last operation. */
+        char text[VOTER_TEXT]; /* The reason for the last answer, or an error message. */
+};
+
+/* An operation for the caller to perform: an optional write, then a read of all records. */
+struct voter_operation {
+        bool write;
+        unsigned which; /* Which of this node's two records to write. */
+        struct disk_record record;
+};
+
+/* The result of an operation. */
+struct voter_result {
+        bool wrote;         /* The write is on the disk. A failed write may or may not have reached it. */
+        bool read;          /* All records were read afterwards. */
+        bool own_stale;     /* One of this node's records uses a key that is being retired. */
+        instant read_began; /* Must be after the end of the write. */
+        instant read_ended;
+        struct { /* Indexed by node, including this one. Must stay valid during disk_voter_done(). */
+                enum disk_refusal is;
+                unsigned which; /* Which of the node's two records is newer, if DISK_OK. */
+                struct disk_record record;
+        } found[DISK_NODES_MAX];
+};
+
+void disk_voter_init(struct disk_voter *v, uint8_t self, uint8_t node_count, struct incarnation writer,
+                     span interval, instant now);
+
+/* Extends the voter to all `slots` of the disk. The records in the additional slots count too, because other
+ * nodes may know members that this node does not. Must be called before the first operation. */
+void disk_voter_widen(struct disk_voter *v, uint8_t slots);
+
+/* Submits a request and copies its replicated state. The request replaces an earlier one that has not been
+ * started yet. */
+void disk_voter_ask(struct disk_voter *v, const struct arbiter_question *question);
+
+/* Returns true and fills in `ret_operation` if an operation is due. `now` must be read just before the call,
+ * because a renewed lease starts at that time. */
+bool disk_voter_begin(struct disk_voter *v, instant now, struct voter_operation *ret_operation);
+
+/* Makes the next operation due at once, even if there is no request. */
+void disk_voter_wake(struct disk_voter *v, instant now);
+
+/* Reports the end of the operation. Returns true if this answers a request. `ret_answer` then receives the
+ * answer, and `ret_asked` the time at which the operation began. The answer's document is valid until the
+ * next call. If the function returns false, `v->text` describes any invalid content that was read. */
+bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
+                     struct arbiter_answer *ret_answer, instant *ret_asked);
+
+/* Returns the latest time at which disk_voter_begin() must be called, or INSTANT_NEVER while an operation is
+ * in progress. */
+instant disk_voter_deadline(const struct disk_voter *v);

@@ -1,0 +1,492 @@
+/* Builds the input of a fence agent, runs the agent as a child of haven-core, and interprets its exit status
+ * and output. */
+#include "quorum/fence/agent.h"
+
+#include "base/redact.h"
+#include "base/text.h"
+#include "base/child/child.h"
+#include "base/child/environment.h"
+#include "config/fence_agents.h"
+#include "config/unfence.h"
+#include "quorum/fence/fencer.h"
+#include "quorum/fence/stonith.h"
+#include "quorum/fence/metadata.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define AGENT_DIRECTORY "/usr/sbin"
+#define EXIT_IS_OFF     2
+/* Limit for the output that is read. A list can name thousands of virtual machines. */
+#define OUTPUT_MAX (1 << 20)
+
+struct agent_call {
+        const struct agent *agent;
+        enum agent_action action;
+        struct child *child; /* NULL after the agent has exited */
+        uv_timer_t timer;
+        int output; /* memfd that receives the agent's output */
+        agent_end_fn *on_end;
+        void *user;
+};
+
+static const char *const action_names[] = {"off", "on", "status", "metadata", "list", "verify reservation"};
+
+const char *agent_action_name(enum agent_action action)
+{
+        return action_names[action];
+}
+
+/* --- The agent's input --- */
+
+static bool add(struct agent *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+static bool add(struct agent *a, const char *format, ...)
+{
+        size_t n = strlen(a->input);
+        va_list args;
+
+        va_start(args, format);
+        int more = vsnprintf(a->input + n, sizeof(a->input) - n, format, args);
+        va_end(args);
+        return more >= 0 && (size_t)more < sizeof(a->input) - n;
+}
+
+/* Appends one parameter, and returns whether it fits. The agents' library (_parse_input_stdin() in
+ * fencing.py) strips trailing whitespace from a line, and then one pair of quotes around the value. A value
+ * that would be altered is therefore enclosed in an additional pair of quotes. */
+static bool add_value(struct agent *a, const char *name, size_t name_length, const char *value)
+{
+        size_t n = strlen(value);
+        bool bare =
+                n == 0 || a->plugin[0] ||
+                !(isspace((unsigned char)value[n - 1]) || (n > 1 && value[0] == '"' && value[n - 1] == '"'));
+
+        return add(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
+}
+
+/* Adds the parameters of haven-fence-disk: the disk, the slots of both nodes, and the keys that protect what
+ * it writes. Returns whether they fit. */
+static bool tell_pill(struct agent *a, const struct config *c, int node, const struct fencer_pill *pill)
+{
+        char hex[2 * DISK_KEY + 1];
+        bool fits = add(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
+                        config_pill_device(c), c->cluster, c->node_count, pill->self, node, pill->lock);
+
+        /* The agent gets a shorter timeout, so that it can withdraw the pill and exit before it is killed. */
+        fits &= add(a, "reset_ms=%lld\ntimeout_ms=%lld\n", (long long)span_to_ms(c->watchdog.reset),
+                    (long long)span_to_ms(span_sub(a->timeout, span_s(1))));
+        for (size_t i = 0; i < pill->keys.count; i++)
+                fits &= add(a, "seal=%s\n", sodium_bin2hex(hex, sizeof(hex), pill->keys.key[i], DISK_KEY));
+        sodium_memzero(hex, sizeof(hex));
+        a->confirm = a->on_again = false;
+        a->proves = true;
+        return fits;
+}
+
+void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, struct known_needs *ret_needs)
+{
+        struct known_needs *n = ret_needs;
+
+        memset(n, 0, sizeof(*n)); /* Clear all bytes, because known_find() uses memcmp(). */
+        if (config_fence_is_pill(f) && pill)
+                text_copy(n->program, sizeof(n->program), pill->program);
+        else if (fence_agent_plugin(f->agent))
+                text_copy(n->program, sizeof(n->program), LEGACY_PROGRAM);
+        else
+                snprintf(n->program, sizeof(n->program), "%s%s%s", f->agent[0] == '/' ? "" : AGENT_DIRECTORY,
+                         f->agent[0] == '/' ? "" : "/", f->agent);
+        text_copy(n->password_file, sizeof(n->password_file), f->password_file);
+        text_copy(n->user, sizeof(n->user), f->user);
+}
+
+static void use_plugin(struct agent *a, const char *plugin)
+{
+        text_copy(a->plugin, sizeof(a->plugin), plugin);
+        a->resets = a->on_again;
+        a->on_again = a->confirm = false;
+        a->must_list = true;
+}
+
+static bool tell_node(struct agent *a, const struct config_fence *f, const char *name)
+{
+        const char *plug = fence_entry(f->plug, name), *option = fence_entry(f->option, "plug");
+
+        option = option ? option : fence_entry(f->option, "port");
+        if (a->plugin[0])
+                return text_copy(a->plug, sizeof(a->plug), plug ? plug : name);
+        if (!plug && !option && f->list_nodes)
+                plug = name;
+        bool fits = text_copy(a->plug, sizeof(a->plug),
+                              plug     ? plug
+                              : option ? option
+                                       : name) ||
+                    !a->must_list;
+        return fits && (!plug || add(a, "plug=%s\n", plug)) && add(a, "nodename=%s\n", name);
+}
+
+static bool use_reservations(struct agent *a, const struct config *c, const struct config_fence *f, int node)
+{
+        bool mpath = strcmp(fence_agent_name(f->agent), "fence_mpath") == 0;
+        const char *disks = fence_entry(f->option, "devices");
+        const char *tool = fence_entry(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
+        char generated[UNFENCE_KEY];
+        const char *key = fence_entry(f->option, "key") ? NULL : unfence_key(c, f, node, generated);
+
+        if (!tool)
+                tool = mpath ? "mpathpersist" : "sg_persist";
+        return text_copy(a->disks, sizeof(a->disks), disks ? disks : "") &&
+               text_copy(a->reservation_tool, sizeof(a->reservation_tool), tool) &&
+               (!key || add(a, "key=%s\n", key));
+}
+
+int agent_prepare(const struct config *c, const struct config_fence *f, int node,
+                  const struct fencer_pill *pill, struct agent *ret_agent, char text[static AGENT_TEXT])
+{
+        struct agent *a = ret_agent;
+        bool fits = true;
+
+        memset(a, 0, sizeof(*a));
+        text_copy(a->name, sizeof(a->name), f->name);
+        agent_needs(f, pill, &a->needs);
+        a->timeout = f->timeout;
+        a->confirm = f->confirm;
+        a->on_again = f->action == FENCE_ACTION_REBOOT && !f->unfence;
+        a->unfences = f->unfence;
+        a->level = f->level;
+        a->must_list = a->may_omit = f->list_nodes;
+        if (fence_agent_plugin(f->agent))
+                use_plugin(a, fence_agent_plugin(f->agent));
+        if (config_fence_is_pill(f) && !pill) {
+                snprintf(
+                        text, AGENT_TEXT,
+                        "cannot send a reset request (poison pill) through the shared disk from this node, because the program haven-fence-disk or the cluster key is unavailable");
+                return -ENOSYS;
+        }
+        if (config_fence_is_pill(f))
+                fits = tell_pill(a, c, node, pill);
+        for (char **o = f->option; o && *o; o++)
+                fits &= strchr(*o, '=') ? add_value(a, *o, strcspn(*o, "="), strchr(*o, '=') + 1)
+                                        : add(a, "%s\n", *o);
+        if (f->unfence && fence_uses_reservations(f))
+                fits &= use_reservations(a, c, f, node);
+        fits &= tell_node(a, f, c->node[node].name);
+        if (fits)
+                return 0;
+        snprintf(text, AGENT_TEXT,
+                 "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
+                 AGENT_INPUT);
+        return -E2BIG;
+}
+
+/* Adds the password. A STONITH plugin gets it under two names, because the plugins differ in which one they
+ * use. */
+static bool add_password(struct agent *a, const char *password)
+{
+        redact_add(password, strlen(password));
+        return add_value(a, "password", strlen("password"), password) &&
+               (!a->plugin[0] || add_value(a, "passwd", strlen("passwd"), password));
+}
+
+int agent_complete(struct agent *a, const struct known_one *known, char text[static AGENT_TEXT])
+{
+        const struct known_needs *n = &a->needs;
+
+        if (!known && !n->password_file[0] && !n->user[0])
+                return 0;
+        if (!known) {
+                snprintf(text, AGENT_TEXT, "cannot read %s %.90s: timed out",
+                         n->password_file[0] ? "password file" : "user",
+                         n->password_file[0] ? n->password_file : n->user);
+                return -ETIMEDOUT;
+        }
+        if (known->error) {
+                text_copy(text, AGENT_TEXT, known->text);
+                return known->error;
+        }
+        if (n->password_file[0] && !add_password(a, known->password)) {
+                snprintf(
+                        text, AGENT_TEXT,
+                        "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
+                        AGENT_INPUT);
+                return -E2BIG;
+        }
+        a->as_user = n->user[0] != '\0';
+        a->uid = known->uid;
+        a->gid = known->gid;
+        return 0;
+}
+
+void agent_forget(struct agent *a)
+{
+        explicit_bzero(a, sizeof(*a));
+}
+
+/* --- Running the agent --- */
+
+/* Copies the last nonempty line of the file. */
+static void last_line(int fd, char *text, size_t size)
+{
+        char bytes[1024];
+        struct stat st;
+        off_t from = fstat(fd, &st) == 0 && st.st_size > (off_t)sizeof(bytes) - 1
+                             ? st.st_size - (off_t)sizeof(bytes) + 1
+                             : 0;
+        ssize_t n = pread(fd, bytes, sizeof(bytes) - 1, from);
+
+        while (n > 0 && (bytes[n - 1] == '\n' || bytes[n - 1] == ' '))
+                n--;
+        bytes[n > 0 ? n : 0] = '\0';
+        const char *line = strrchr(bytes, '\n');
+        text_copy(text, size, line ? line + 1 : bytes);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+        struct agent_call *call = handle->data;
+
+        close(call->output);
+        free(call);
+}
+
+static void end(struct agent_call *call, enum agent_result result, const char *text)
+{
+        agent_end_fn *on_end = call->on_end;
+        void *user = call->user;
+
+        uv_close((uv_handle_t *)&call->timer, on_closed);
+        if (on_end)
+                on_end(user, result, text);
+}
+
+/* Returns the agent's output, which the caller frees, or NULL if out of memory. */
+static char *read_output(const struct agent_call *call)
+{
+        char *output = malloc(OUTPUT_MAX);
+        ssize_t n = output ? pread(call->output, output, OUTPUT_MAX - 1, 0) : -1;
+
+        if (output)
+                output[n > 0 ? n : 0] = '\0';
+        return output;
+}
+
+/* Returns whether a line of `list`, the output of the action "list", begins with `name`. Case is ignored. The
+ * name must be followed by one of the `delimiters` or by the end of the list. */
+static bool is_listed(const char *list, const char *name, size_t length, const char *delimiters)
+{
+        for (const char *line = list; *line; line += strcspn(line, "\n"), line += *line == '\n')
+                if (strncasecmp(line, name, length) == 0 && strchr(delimiters, line[length]))
+                        return true;
+        return false;
+}
+
+static void end_list(struct agent_call *call)
+{
+        const struct agent *a = call->agent;
+        char *list = read_output(call), text[AGENT_TEXT] = "";
+
+        if (!list) {
+                end(call, AGENT_FAILED, strerror(ENOMEM));
+                return;
+        }
+        for (const char *plug = a->plug; *plug && !text[0]; plug += strspn(plug, ",")) {
+                size_t n = strcspn(plug, ",");
+                if (!is_listed(list, plug, n, a->plugin[0] ? "\n" : ",; \t\r\n"))
+                        text_format(text, sizeof(text), "the device does not list %.*s", (int)n, plug);
+                plug += n;
+        }
+        free(list);
+        end(call, text[0] ? AGENT_NOT_LISTED : AGENT_DONE, text);
+}
+
+static void find_cause(const struct agent_call *call, char cause[static AGENT_TEXT])
+{
+        char *output = call->agent->plugin[0] ? read_output(call) : NULL;
+        const char *error = output ? legacy_find_error(output) : NULL;
+
+        if (error)
+                text_format(cause, AGENT_TEXT, "%.*s", (int)strcspn(error, "\n"), error);
+        else
+                last_line(call->output, cause, AGENT_TEXT);
+        redact(cause);
+        free(output);
+}
+
+static void end_metadata(struct agent_call *call)
+{
+        char *xml = read_output(call);
+        enum fence_type type = xml ? fence_type_from_metadata(xml) : FENCE_TYPE_UNKNOWN;
+
+        free(xml);
+        if (type == FENCE_TYPE_UNKNOWN)
+                end(call, AGENT_FAILED, "the fence agent did not print valid XML for the action 'metadata'");
+        else
+                end(call, type == FENCE_TYPE_POWER ? AGENT_DONE : AGENT_NOT_POWER, "");
+}
+
+static void on_exit_status(void *user, int status)
+{
+        struct agent_call *call = user;
+        char said[AGENT_TEXT], how[CHILD_STATUS_TEXT], text[AGENT_TEXT];
+        enum agent_result result = AGENT_FAILED;
+
+        call->child = NULL;
+        if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
+                result = AGENT_DONE;
+        else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_IS_OFF && call->action == AGENT_STATUS &&
+                 !call->agent->plugin[0])
+                result = AGENT_IS_OFF;
+        if (result == AGENT_DONE && call->action == AGENT_METADATA) {
+                end_metadata(call);
+                return;
+        }
+        if (result == AGENT_DONE && call->action == AGENT_LIST) {
+                end_list(call);
+                return;
+        }
+        find_cause(call, said);
+        text_format(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "",
+                    said);
+        end(call, result, text);
+}
+
+static void on_timeout(uv_timer_t *timer)
+{
+        struct agent_call *call = timer->data;
+        char text[AGENT_TEXT], time[SPAN_TEXT];
+
+        child_forget(call->child, 0);
+        call->child = NULL;
+        snprintf(text, sizeof(text), "the agent timed out after %s", span_format(call->agent->timeout, time));
+        end(call, AGENT_FAILED, text);
+}
+
+/* Returns a memfd with the agent's input, or a negative errno. A pipe would have to be serviced while the
+ * agent reads, and a regular file would depend on a disk. */
+static int input_make(const struct agent *a, enum agent_action action)
+{
+        int fd = memfd_create("fence-input", MFD_CLOEXEC);
+
+        if (fd == -1)
+                return -errno;
+        if (dprintf(fd, "action=%s\n%s", agent_action_name(action),
+                    action == AGENT_METADATA || a->plugin[0] ? "" : a->input) < 0 ||
+            lseek(fd, 0, SEEK_SET) == -1) {
+                int error = errno;
+                close(fd);
+                return -error;
+        }
+        return fd;
+}
+
+/* A shell script that verifies that each disk has a SCSI reservation. $0 is the query tool, and $1 is the
+ * list of disks.
+ *
+ * This is needed because fence_scsi and fence_mpath report a node as "off" whenever its key is not
+ * registered. A missing key blocks the node's writes only if the disk is also reserved. Each query is tried
+ * twice, because the first command after a change can fail with a SCSI unit attention. */
+static const char verify_reservation[] =
+        "set -f; IFS=', '; for disk in $1; do"
+        " answer=$(\"$0\" -i -r -d \"$disk\" 2>/dev/null) || answer=$(\"$0\" -i -r -d \"$disk\") || exit 1;"
+        " case $answer in *[Rr]egistrants*) ;;"
+        " *) echo \"$disk has no SCSI reservation, so a fenced node can still write to it\"; exit 1;; esac; done";
+
+/* Starts the program, through setpriv(1) if it must run as another user. `arguments` has at most
+ * LEGACY_ARGUMENTS entries. */
+static int spawn(struct agent_call *call, uv_loop_t *loop, int input, const char *program,
+                 char *const *arguments, char *const *environment)
+{
+        enum { SETPRIV_WORDS = 6 };
+        const struct agent *a = call->agent;
+        char uid[32], gid[32];
+        char *argv[SETPRIV_WORDS + 1 + LEGACY_ARGUMENTS + 1] = {
+                "/usr/bin/setpriv", uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
+                (char *)program};
+        const struct child_setup setup = {.loop = loop,
+                                          .argv = a->as_user ? argv : argv + SETPRIV_WORDS,
+                                          .environment = environment,
+                                          .stdin_fd = input,
+                                          .output_fd = call->output,
+                                          .extra_fd = -1,
+                                          .on_exit = on_exit_status,
+                                          .user = call};
+
+        for (size_t i = 0; arguments[i]; i++)
+                argv[SETPRIV_WORDS + 1 + i] = arguments[i];
+        snprintf(uid, sizeof(uid), "--reuid=%u", a->uid);
+        snprintf(gid, sizeof(gid), "--regid=%u", a->gid);
+        return child_start(&setup, &call->child);
+}
+
+static int run(struct agent_call *call, uv_loop_t *loop, int input)
+{
+        const struct agent *a = call->agent;
+        char *const environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C",
+                                     a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
+        struct legacy_call legacy;
+
+        if (call->action == AGENT_RESERVATION)
+                return spawn(call, loop, input, "/bin/sh",
+                             (char *[]){"-c", (char *)verify_reservation, (char *)a->reservation_tool,
+                                        (char *)a->disks, NULL},
+                             environment);
+        if (!a->plugin[0])
+                return spawn(call, loop, input, a->needs.program, (char *[]){NULL}, environment);
+        /* A plugin reopens /dev/stderr for its log, so O_APPEND is needed to keep the writers from
+         * overwriting each other. */
+        if (fcntl(call->output, F_SETFL, O_APPEND) == -1)
+                return -errno;
+        int error = legacy_call_make(a, call->action, environment, &legacy);
+        if (!error)
+                error = spawn(call, loop, input, a->needs.program, legacy.argument, legacy.environment);
+        explicit_bzero(&legacy, sizeof(legacy));
+        return error;
+}
+
+int agent_start(uv_loop_t *loop, const struct agent *a, enum agent_action action, agent_end_fn *on_end,
+                void *user, struct agent_call **ret_call)
+{
+        struct agent_call *call = calloc(1, sizeof(*call));
+        int input = input_make(a, action), error;
+
+        if (!call || input < 0) {
+                free(call);
+                if (input >= 0)
+                        close(input);
+                return input < 0 ? input : -ENOMEM;
+        }
+        *call = (struct agent_call){.agent = a, .action = action, .on_end = on_end, .user = user};
+        call->output = memfd_create("fence-output", MFD_CLOEXEC);
+        error = call->output == -1 ? -errno : run(call, loop, input);
+        close(input);
+        if (error) {
+                if (call->output != -1)
+                        close(call->output);
+                free(call);
+                return error;
+        }
+        uv_timer_init(loop, &call->timer);
+        call->timer.data = call;
+        uv_timer_start(&call->timer, on_timeout, (uint64_t)span_to_ms(a->timeout), 0);
+        *ret_call = call;
+        return 0;
+}
+
+void agent_stop(struct agent_call *call)
+{
+        call->on_end = NULL;
+        if (call->child)
+                child_forget(call->child, 0);
+        call->child = NULL;
+        uv_close((uv_handle_t *)&call->timer, on_closed);
+}

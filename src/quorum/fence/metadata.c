@@ -1,0 +1,73 @@
+/* A minimal XML scanner that finds the actions in a fence agent's metadata. */
+#include "quorum/fence/metadata.h"
+
+#include "base/text.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#define BLANKS " \t\r\n"
+
+/* Copies the value of an attribute, or "" if there is none, and returns `value`. `at` points just past the
+ * name of the element. */
+static const char *attribute(const char *at, const char *name, char value[static 32])
+{
+        value[0] = '\0';
+        for (;;) {
+                at += strspn(at, BLANKS);
+                size_t n = strcspn(at, "=>" BLANKS);
+                const char *quote = at + n + strspn(at + n, "=" BLANKS);
+                const char *end =
+                        n > 0 && (*quote == '"' || *quote == '\'') ? strchr(quote + 1, *quote) : NULL;
+                if (!end)
+                        return value;
+                if (n == strlen(name) && strncmp(at, name, n) == 0) {
+                        text_format(value, 32, "%.*s", (int)(end - quote - 1), quote + 1);
+                        return value;
+                }
+                at = end + 1;
+        }
+}
+
+static bool is_set(const char *at, const char *name)
+{
+        char value[32];
+
+        attribute(at, name, value);
+        return value[0] && strcmp(value, "0") != 0 && strcasecmp(value, "false") != 0;
+}
+
+/* Returns the next tag outside of comments and CDATA sections, or NULL. */
+static const char *next_tag(const char *at)
+{
+        while (at && (at = strchr(at, '<'))) {
+                if (strncmp(at, "<!--", 4) == 0)
+                        at = strstr(at, "-->");
+                else if (strncmp(at, "<![CDATA[", 9) == 0)
+                        at = strstr(at, "]]>");
+                else
+                        return at;
+        }
+        return NULL;
+}
+
+enum fence_type fence_type_from_metadata(const char *xml)
+{
+        bool reboot = false, on = false, unfences = false;
+        char name[32];
+
+        for (const char *at = next_tag(xml); at; at = next_tag(at + 1)) {
+                if (strncmp(at, "</resource-agent", 16) == 0)
+                        return reboot && on && !unfences ? FENCE_TYPE_POWER : FENCE_TYPE_OTHER;
+                if (strncmp(at, "<action", 7) != 0 || !isspace((unsigned char)at[7]))
+                        continue;
+                attribute(at + 7, "name", name);
+                reboot = reboot || strcmp(name, "reboot") == 0;
+                if (strcmp(name, "on") != 0)
+                        continue;
+                on = true;
+                unfences = unfences || is_set(at + 7, "automatic") || is_set(at + 7, "on_target");
+        }
+        /* The closing tag is missing, so the output was truncated or is not metadata. */
+        return FENCE_TYPE_UNKNOWN;
+}

@@ -1,0 +1,355 @@
+/* Runs the actions "on" and "status" of each unfencing device for this node, and raises the related
+ * problems. */
+#include "quorum/fence/unfencer.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "config/unfence.h"
+#include "quorum/fence/agent.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define INTERVAL span_s(20) /* time between status queries */
+#define RETRY    span_s(5)
+/* Retry interval after QUICK_TRIES failures of a device with a password, so that refused logins do not lock
+ * the account. */
+#define SLOW_RETRY  span_s(900)
+#define QUICK_TRIES 3
+
+enum access_state {
+        ACCESS_UNKNOWN,
+        ACCESS_GRANTED,
+        ACCESS_FAILED,  /* the unfencing has failed and will be retried */
+        ACCESS_REVOKED, /* the device reports that this node is off */
+};
+
+/* The access of this node through one device. */
+struct access {
+        struct access *next;
+        struct unfencer *unfencer;
+        char device[NAME_SIZE];
+        uint32_t digest;
+        bool wanted; /* the current pass has found the device in the configuration */
+        enum access_state state;
+        bool unfenced; /* "on" has succeeded since havend started */
+        bool verifying;
+        unsigned failures; /* consecutive failures of the action "on" */
+        instant due;
+        char cause[AGENT_TEXT];
+        enum agent_action action;
+        struct agent_call *call;
+        struct agent agent; /* parameters of the running call */
+};
+
+struct unfencer {
+        uv_loop_t *loop;
+        const struct known *known;
+        const char *run_dir;
+        unfencer_event_fn *on_event;
+        void *user;
+        struct access *first;
+        uint32_t recheck; /* last seen value of problem_sink.recheck */
+        uint64_t boot;
+        enum unfencer_use use;
+        const char *obstacle;
+        bool out_of_memory;
+};
+
+static const struct problem_type unfence_failed = {
+        .code = "unfence-failed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "on that node, check that the fence agent is installed and that the storage is reachable; haven keeps trying, and 'haven reload' tries at once",
+};
+
+static const struct problem_type unfence_postponed = {
+        .code = "unfence-postponed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy =
+                "give all nodes the same configuration, restore the quorum, and move or stop the groups with exclusive = data on that node",
+};
+
+static const struct problem_type access_revoked = {
+        .code = "storage-access-revoked",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "reboot that node, or stop and start havend on it ('haven restart' is not sufficient)",
+};
+
+/* --- The record of a successful unfencing --- */
+
+static const char *record_path(const struct access *a, char path[static PATH_MAX])
+{
+        text_format(path, PATH_MAX, "%s/unfenced.%08" PRIx32, a->unfencer->run_dir, a->digest);
+        return path;
+}
+
+static void read_record(struct access *a)
+{
+        char path[PATH_MAX];
+        uint64_t boot = 0;
+
+        a->unfenced = file_read(record_path(a, path), &boot, sizeof(boot)) == sizeof(boot) &&
+                      boot == a->unfencer->boot;
+        a->state = a->unfenced ? ACCESS_GRANTED : ACCESS_UNKNOWN;
+}
+
+/* Records in the run directory that the node has been unfenced. Write errors are ignored: without the record,
+ * the next haven-core unfences the node again, which it does only when that is safe. */
+static void write_record(struct access *a)
+{
+        char path[PATH_MAX];
+        int fd = open(record_path(a, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+
+        a->unfenced = true;
+        if (fd == -1)
+                return;
+        if (write(fd, &a->unfencer->boot, sizeof(a->unfencer->boot)) == -1)
+                unlink(path);
+        close(fd);
+}
+
+/* --- Calling the agent --- */
+
+static void notify(const struct access *a, const char *what)
+{
+        char text[256];
+
+        text_format(text, sizeof(text), "fence %s: %s", a->device, what);
+        a->unfencer->on_event(a->unfencer->user, a->state == ACCESS_GRANTED, text);
+}
+
+static void on_unfenced(struct access *a, enum agent_result result, const char *text)
+{
+        if (result != AGENT_DONE) {
+                bool logs_in = a->agent.needs.password_file[0] || strstr(a->agent.input, "passw");
+                a->state = ACCESS_FAILED;
+                a->due = instant_add(instant_now(),
+                                     ++a->failures >= QUICK_TRIES && logs_in ? SLOW_RETRY : RETRY);
+                text_copy(a->cause, sizeof(a->cause), text);
+                return;
+        }
+        a->state = ACCESS_GRANTED;
+        a->failures = 0;
+        write_record(a);
+        notify(a, "the node was unfenced and has access to the storage");
+}
+
+/* Handles the result of a status query. A failed query changes nothing, because the other nodes query the
+ * same device and report the failure. */
+static void on_status(struct access *a, enum agent_result result)
+{
+        enum access_state before = a->state;
+
+        if (result == AGENT_DONE)
+                a->state = ACCESS_GRANTED;
+        else if (result == AGENT_IS_OFF)
+                a->state = ACCESS_REVOKED;
+        if (a->state == ACCESS_REVOKED && before != ACCESS_REVOKED)
+                notify(a,
+                       "the node has no access to the storage, and starts no groups with exclusive = data");
+}
+
+static void on_answer(void *user, enum agent_result result, const char *text)
+{
+        struct access *a = user;
+
+        a->call = NULL;
+        a->verifying = false;
+        a->due = instant_add(instant_now(), INTERVAL);
+        if (a->action == AGENT_ON)
+                on_unfenced(a, result, text);
+        else
+                on_status(a, result);
+        agent_forget(&a->agent);
+}
+
+static void start_call(struct access *a, const struct unfencer_view *view, const struct config_fence *f,
+                       enum agent_action action)
+{
+        char text[AGENT_TEXT];
+        struct known_needs needs;
+
+        agent_needs(f, NULL, &needs);
+        const struct known_one *known = known_find(a->unfencer->known, &needs);
+        if (!known)
+                return; /* The password and the user are still being read. */
+        a->action = action;
+        int error = agent_prepare(view->config, f, view->self, NULL, &a->agent, text);
+        a->agent.readiness_check = action == AGENT_STATUS;
+        if (!error)
+                error = agent_complete(&a->agent, known, text);
+        if (!error && (error = agent_start(a->unfencer->loop, &a->agent, action, on_answer, a, &a->call)))
+                text_format(text, sizeof(text), "cannot start the agent: %s", strerror(-error));
+        if (error)
+                on_answer(a, AGENT_FAILED, text);
+}
+
+/* Starts the next call of the device's agent, if one is due: "on" until the node has been unfenced, and
+ * "status" afterwards. If havend has adopted a running group with exclusive data, the storage is in use
+ * although this havend never unfenced the node. "on" must not run then, so only the status is queried. */
+static void advance(struct access *a, const struct unfencer_view *view, const struct config_fence *f)
+{
+        bool due = instant_reached(instant_now(), a->due);
+
+        if (a->call)
+                return;
+        if (a->unfenced || view->use == UNFENCER_IN_USE) {
+                if (due)
+                        start_call(a, view, f, AGENT_STATUS);
+        } else if (!view->obstacle && (due || a->state != ACCESS_FAILED)) {
+                start_call(a, view, f, AGENT_ON);
+        }
+}
+
+/* --- The list of devices --- */
+
+static struct access *find_or_add(struct unfencer *u, uint32_t digest)
+{
+        struct access **at = &u->first;
+
+        while (*at && (*at)->digest != digest)
+                at = &(*at)->next;
+        if (!*at && (*at = calloc(1, sizeof(**at)))) {
+                (*at)->unfencer = u;
+                (*at)->digest = digest;
+                (*at)->due = INSTANT_LONG_AGO;
+                read_record(*at);
+        }
+        return *at;
+}
+
+static void remove_first(struct access **at)
+{
+        struct access *a = *at;
+
+        *at = a->next;
+        if (a->call)
+                agent_stop(a->call);
+        agent_forget(&a->agent);
+        free(a);
+}
+
+void unfencer_run(struct unfencer *u, const struct unfencer_view *view)
+{
+        const struct config *c = view->config;
+        char path[PATH_MAX];
+
+        u->boot = view->boot;
+        u->use = view->use;
+        u->obstacle = view->obstacle;
+        u->out_of_memory = false;
+        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
+                if (!unfence_applies(f, view->self))
+                        continue;
+                struct access *a = find_or_add(u, unfence_digest(c, f, view->self));
+                u->out_of_memory |= !a;
+                if (!a)
+                        continue;
+                a->wanted = true;
+                text_copy(a->device, sizeof(a->device), f->name);
+                advance(a, view, f);
+        }
+        for (struct access **at = &u->first; *at;) {
+                if ((*at)->wanted) {
+                        (*at)->wanted = false;
+                        at = &(*at)->next;
+                        continue;
+                }
+                unlink(record_path(*at, path));
+                remove_first(at);
+        }
+}
+
+void unfencer_verify(struct unfencer *u)
+{
+        for (struct access *a = u->first; a; a = a->next) {
+                if (!a->unfenced)
+                        continue;
+                /* Cancel a running query, because the node may have been fenced after that query got its
+                 * answer. */
+                if (a->call)
+                        agent_stop(a->call);
+                a->call = NULL;
+                a->verifying = true;
+                a->due = INSTANT_LONG_AGO;
+        }
+}
+
+bool unfencer_is_verifying(const struct unfencer *u)
+{
+        for (const struct access *a = u->first; a; a = a->next)
+                if (a->verifying)
+                        return true;
+        return false;
+}
+
+static bool is_usable(const struct access *a)
+{
+        return a->state == ACCESS_GRANTED && (a->unfenced || a->unfencer->use == UNFENCER_IN_USE);
+}
+
+bool unfencer_has_access(const struct unfencer *u)
+{
+        for (const struct access *a = u->first; a; a = a->next)
+                if (!is_usable(a))
+                        return false;
+        return !u->out_of_memory;
+}
+
+bool unfencer_has_failed(const struct unfencer *u)
+{
+        for (const struct access *a = u->first; a; a = a->next)
+                if (a->state == ACCESS_FAILED || a->state == ACCESS_REVOKED)
+                        return true;
+        return false;
+}
+
+void unfencer_problems(struct unfencer *u, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (struct access *a = u->first; a && u->recheck != to->recheck; a = a->next)
+                a->due = INSTANT_LONG_AGO;
+        u->recheck = to->recheck;
+        for (const struct access *a = u->first; a; a = a->next) {
+                text_format(object, sizeof(object), "fence %s", a->device);
+                if (a->state == ACCESS_FAILED)
+                        problem_raise(&about, &unfence_failed, "cannot get access to the storage: %s",
+                                      a->cause);
+                else if (a->state == ACCESS_REVOKED && a->unfenced)
+                        problem_raise(
+                                &about, &access_revoked,
+                                "the node was fenced, or the storage has lost its registration, so it can neither use the storage nor fence other nodes");
+                else if (!is_usable(a))
+                        problem_raise(&about, &unfence_postponed,
+                                      "the node has not been unfenced yet, because %s",
+                                      u->obstacle ? u->obstacle : "the fence agent has not finished");
+        }
+}
+
+struct unfencer *unfencer_new(uv_loop_t *loop, const struct known *known, const char *run_dir,
+                              unfencer_event_fn *on_event, void *user)
+{
+        struct unfencer *u = calloc(1, sizeof(*u));
+
+        if (u)
+                *u = (struct unfencer){
+                        .loop = loop, .known = known, .run_dir = run_dir, .on_event = on_event, .user = user};
+        return u;
+}
+
+void unfencer_free(struct unfencer *u)
+{
+        while (u && u->first)
+                remove_first(&u->first);
+        free(u);
+}

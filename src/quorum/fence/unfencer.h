@@ -1,0 +1,43 @@
+/* Unfences this node: gives it access to the storage of the fence devices with `unfence = yes`, and then
+ * monitors that access. Runs in haven-core's event loop.
+ *
+ * Unfencing uses the agent's action "on", which would also undo a deliberate fencing. It is therefore
+ * restricted in two ways. It runs only while no group with `exclusive = data` is on this node. Once it has
+ * succeeded, it is not repeated until havend is started again, so a node that is fenced later stays fenced. A
+ * file in the run directory records the success for a restarted haven-core. */
+#pragma once
+
+#include "quorum/fence/credential_cache.h"
+#include "base/problem/problem.h"
+
+struct unfencer;
+
+/* Whether this node is running groups that have exclusive data. */
+enum unfencer_use { UNFENCER_UNUSED, UNFENCER_STOPPING, UNFENCER_IN_USE };
+
+struct unfencer_view {
+        const struct config *config;
+        int self;
+        uint64_t boot; /* changes with each start of havend */
+        enum unfencer_use use;
+        const char *obstacle; /* why the node must not be unfenced at present (a static string), or NULL */
+};
+
+/* Reports the unfencing of this node, or the loss of its access. */
+typedef void unfencer_event_fn(void *user, bool has_access, const char *text);
+
+/* Creates an unfencer. `known` and `run_dir` must outlive it. Returns NULL if out of memory. */
+struct unfencer *unfencer_new(uv_loop_t *loop, const struct known *known, const char *run_dir,
+                              unfencer_event_fn *on_event, void *user);
+void unfencer_free(struct unfencer *u);
+/* Starts the calls that are due. Must be called several times a second. */
+void unfencer_run(struct unfencer *u, const struct unfencer_view *view);
+/* Makes the status queries due immediately. unfencer_is_verifying() is true until they have ended. */
+void unfencer_verify(struct unfencer *u);
+bool unfencer_is_verifying(const struct unfencer *u);
+/* Returns whether every device is known to give this node access. Returns true if there is no device. */
+bool unfencer_has_access(const struct unfencer *u);
+/* Returns whether access is missing because the unfencing has failed or the access was revoked, and not
+ * merely because the unfencing is pending. */
+bool unfencer_has_failed(const struct unfencer *u);
+void unfencer_problems(struct unfencer *u, const struct problem_sink *to);

@@ -1,0 +1,196 @@
+/* Builds the path and the environment for a call of an OCF agent, and interprets the agent's exit status and
+ * output. */
+#include "resource/agent/agent.h"
+
+#include "base/redact.h"
+#include "base/text.h"
+#include "base/child/environment.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#define ROOT     "/usr/lib/ocf"
+#define NOTES    "/run/resource-agents"
+#define REASON   "ocf-exit-reason:"
+#define FEATURES "3.16.2" /* The Pacemaker feature set that haven claims; some agents check it. */
+#define OWN_MAX  32       /* The maximum number of variables that add_own() adds. */
+
+const char *agent_root(void)
+{
+        const char *root = getenv("OCF_ROOT");
+
+        return root && root[0] == '/' ? root : ROOT;
+}
+
+const char *agent_path(const char *agent, char path[static AGENT_PATH])
+{
+        size_t n = strcspn(agent, ":");
+        int length = snprintf(path, AGENT_PATH, "%s/resource.d/%.*s/%s", agent_root(), (int)n, agent,
+                              agent[n] ? agent + n + 1 : "");
+
+        if (length < 0 || length >= AGENT_PATH)
+                path[0] = '\0';
+        return path;
+}
+
+void agent_make_notes(void)
+{
+        if (mkdir(NOTES, 0755) == 0)
+                (void)chmod(NOTES, 01755); /* Use the same mode as the resource-agents package. */
+}
+
+/* --- Environment --- */
+
+struct list {
+        char **text;
+        size_t count;
+        bool failed;
+};
+
+static void add(struct list *l, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+static void add(struct list *l, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        if (!l->failed && vasprintf(&l->text[l->count++], format, args) == -1) {
+                l->text[l->count - 1] = NULL;
+                l->failed = true;
+        }
+        va_end(args);
+}
+
+static void add_own(struct list *l, const struct agent_call *call)
+{
+        const struct config_resource *r = call->resource;
+        int provider = (int)strcspn(config_as_ocf(r)->agent, ":");
+
+        add(l, "PATH=%s%s%s", call->tools ? call->tools : "", call->tools ? ":" : "", CHILD_SEARCH_PATH);
+        if (call->tools)
+                add(l, "HA_SBIN_DIR=%s", call->tools);
+        add(l, "LC_ALL=C");
+        add(l, "OCF_ROOT=%s", agent_root());
+        add(l, "OCF_RA_VERSION_MAJOR=1");
+        add(l, "OCF_RA_VERSION_MINOR=1");
+        add(l, "OCF_RESOURCE_INSTANCE=%s", r->name);
+        add(l, "OCF_RESOURCE_PROVIDER=%.*s", provider, config_as_ocf(r)->agent);
+        add(l, "OCF_RESOURCE_TYPE=%s",
+            config_as_ocf(r)->agent[provider] ? config_as_ocf(r)->agent + provider + 1 : "");
+        add(l, "OCF_EXIT_REASON_PREFIX=" REASON);
+        add(l, "OCF_OUTPUT_FORMAT=text");
+        add(l, "HA_RSCTMP=" NOTES);
+        /* Without a syslog facility, agents log to standard error, where haven can use the messages to
+         * explain a failure. Many agents give no other reason. */
+        add(l, "HA_LOGFACILITY=none");
+        add(l, "HA_logfacility=none");
+        add(l, "HA_debug=0");
+        if (strcmp(call->action, "monitor") == 0 || strcmp(call->action, "validate-all") == 0)
+                add(l, "OCF_CHECK_LEVEL=%d", config_as_ocf(r)->check_level);
+        add(l, "OCF_RESKEY_crm_feature_set=" FEATURES);
+        add(l, "OCF_RESKEY_CRM_meta_name=%s", call->action);
+        add(l, "OCF_RESKEY_CRM_meta_timeout=%lld", (long long)span_to_ms(call->timeout));
+        add(l, "OCF_RESKEY_CRM_meta_interval=%lld", (long long)span_to_ms(call->interval));
+        add(l, "OCF_RESKEY_CRM_meta_on_node=%s", call->node);
+        add(l, "OCF_RESKEY_CRM_meta_on_node_uuid=%s", call->node);
+}
+
+char **agent_environment(const struct agent_call *call)
+{
+        char *const *parameter = config_as_ocf(call->resource)->parameters;
+        struct list l = {0};
+        size_t n = 0, more = 0;
+
+        while (parameter && parameter[n])
+                n++;
+        while (call->more && call->more[more])
+                more++;
+        l.text = calloc(n + more + OWN_MAX + 1, sizeof(*l.text));
+        if (!l.text)
+                return NULL;
+        add_own(&l, call);
+        for (size_t i = 0; i < n; i++)
+                add(&l, "OCF_RESKEY_%s", parameter[i]);
+        for (size_t i = 0; i < more; i++)
+                add(&l, "%s", call->more[i]);
+        if (!l.failed)
+                return l.text;
+        for (size_t i = 0; i < l.count; i++)
+                free(l.text[i]);
+        free(l.text);
+        return NULL;
+}
+
+/* --- Exit status and output --- */
+
+bool agent_exit_is_hopeless(int status)
+{
+        if (status == -1 || !WIFEXITED(status))
+                return false;
+        int code = WEXITSTATUS(status);
+        return code == 126 || code == 127 || (code >= AGENT_ARGUMENTS && code <= AGENT_NOT_CONFIGURED);
+}
+
+static const char *meaning(int code)
+{
+        switch (code) {
+        case AGENT_ARGUMENTS: return "invalid parameters for this node";
+        case AGENT_NOT_IMPLEMENTED: return "the agent does not implement this action";
+        case AGENT_NOT_PERMITTED: return "insufficient privileges";
+        case AGENT_NOT_INSTALLED: return "required software is not installed";
+        case AGENT_NOT_CONFIGURED: return "invalid configuration";
+        case AGENT_NOT_RUNNING: return "not running";
+        case AGENT_PROMOTED: return "running as promoted";
+        case AGENT_FAILED_PROMOTED: return "failed while promoted";
+        case AGENT_DEGRADED:
+        case AGENT_DEGRADED_PROMOTED: return "degraded";
+        default: return NULL;
+        }
+}
+
+/* Returns the text after the last occurrence of `mark`, or NULL. An agent can report several reasons, and the
+ * last one counts. */
+static const char *find_last(const char *output, const char *mark)
+{
+        const char *found = NULL;
+
+        for (const char *at = output; (at = strstr(at, mark)); at += strlen(mark))
+                found = at + strlen(mark);
+        return found;
+}
+
+/* Copies the agent's exit reason, or else its last logged error, to `text`. Returns false if there is
+ * neither. */
+static bool find_reason(const char *output, char *text, size_t size)
+{
+        const char *found = find_last(output, REASON);
+
+        found = found ? found : find_last(output, "ERROR: ");
+        if (!found)
+                return false;
+        snprintf(text, size, "%.*s", (int)strcspn(found, "\n"), found);
+        redact(text_clean(text));
+        return text[0] != '\0';
+}
+
+const char *agent_explain(int status, const char *output, const char *said, char text[static AGENT_TEXT])
+{
+        const char *means = status != -1 && WIFEXITED(status) ? meaning(WEXITSTATUS(status)) : NULL;
+        char reason[AGENT_TEXT - 80];
+        bool given = find_reason(output, reason, sizeof(reason));
+
+        if (given && means)
+                snprintf(text, AGENT_TEXT, "%s (OCF status %d: %s)", reason, WEXITSTATUS(status), means);
+        else if (given)
+                snprintf(text, AGENT_TEXT, "%s", reason);
+        else if (means)
+                snprintf(text, AGENT_TEXT, "%s (%.*s)", means, AGENT_TEXT - 64, said);
+        else
+                snprintf(text, AGENT_TEXT, "%.*s", AGENT_TEXT - 1, said);
+        return text;
+}

@@ -1,0 +1,320 @@
+/* haven-crm emulates the Pacemaker tools that OCF agents call. It is invoked under the names of
+ * seven programs (crm_master, crm_attribute, attrd_updater, crm_node, crm_mon, crm_resource and pacemakerd),
+ * and implements the options that agents use. It gets its answers from haven-core, through a socket in the
+ * same directory as these tools (src/resource/types/ocf/crm_tools.h).
+ *
+ * A failed query has its own exit status, so that an agent never mistakes the failure for an attribute that
+ * is not set. */
+#include "base/text.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define NONE     6   /* Pacemaker's exit status for an attribute that does not exist. */
+#define UNKNOWN  124 /* Pacemaker's exit status for a timeout. */
+#define ANSWER   8192
+#define PATIENCE 30000 /* The query timeout in milliseconds; haven-core's own timeout is shorter. */
+
+enum deed { GET, PUT, DROP };
+
+struct call {
+        const char *tool;
+        char directory[PATH_MAX];
+        enum deed deed;
+        bool quiet, cluster, ever;
+        char name[256];
+        const char *node, *value, *fallback, *parameter, *resource;
+        char flag; /* The option of crm_node: 'n', 'p', 'q', 'l' or 'i'. */
+        bool locates;
+};
+
+static const char *variable(const char *name)
+{
+        const char *value = getenv(name);
+
+        return value ? value : "";
+}
+
+/* --- Queries to haven-core --- */
+
+static void __attribute__((noreturn)) give_up(const struct call *c, const char *why)
+{
+        fprintf(stderr, "%s: cannot query havend: %s\n", c->tool, why);
+        exit(UNKNOWN);
+}
+
+/* Sends a query and waits for the reply, whose first line is "ok", "none" or "error". Returns the rest of the
+ * reply in a static buffer for "ok", and NULL for "none". Exits on any error. */
+static char *ask(const struct call *c, const char *question)
+{
+        static char text[ANSWER + 1];
+        struct sockaddr_un at = {.sun_family = AF_UNIX};
+        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+
+        text_format(at.sun_path, sizeof(at.sun_path), "%s/socket", c->directory);
+        if (fd == -1 || connect(fd, (struct sockaddr *)&at, sizeof(at)) == -1 ||
+            send(fd, question, strlen(question), MSG_NOSIGNAL) == -1)
+                give_up(c, strerror(errno));
+        struct pollfd p = {.fd = fd, .events = POLLIN};
+        ssize_t n = poll(&p, 1, PATIENCE) == 1 ? recv(fd, text, ANSWER, 0) : 0;
+        close(fd);
+        if (n <= 0)
+                give_up(c, n == 0 ? "timed out" : strerror(errno));
+        text[n] = '\0';
+        char *rest = text, *first = strsep(&rest, "\n");
+        if (strcmp(first, "none") == 0)
+                return NULL;
+        if (strcmp(first, "ok") != 0)
+                give_up(c, rest ? rest : first);
+        return rest ? rest : first + strlen(first);
+}
+
+/* --- Attributes --- */
+
+static int attribute(struct call *c)
+{
+        static const char *const verbs[] = {[GET] = "get", [PUT] = "put", [DROP] = "drop"};
+        const char *node = c->cluster ? "*" : c->node ? c->node : variable("OCF_RESKEY_CRM_meta_on_node");
+        char question[1024];
+
+        if (!c->name[0]) {
+                fprintf(stderr, "%s: no attribute name given; use --name\n", c->tool);
+                return 64;
+        }
+        text_format(question, sizeof(question), "%s\n%s\n%s\n%s\n%s", verbs[c->deed], node, c->name,
+                    c->ever || c->cluster ? "ever" : "boot", c->value ? c->value : "");
+        const char *value = ask(c, question);
+        if (c->deed != GET)
+                return 0;
+        value = value ? value : c->fallback;
+        if (!value) {
+                if (!c->quiet)
+                        fprintf(stderr, "%s: attribute %s is not set for %s\n", c->tool, c->name, node);
+                return NONE;
+        }
+        if (strcmp(c->tool, "attrd_updater") == 0)
+                printf("name=\"%s\" host=\"%s\" value=\"%s\"\n", c->name, node, value);
+        else if (c->quiet)
+                printf("%s\n", value);
+        else
+                printf("scope=%s  name=%s value=%s\n", c->cluster ? "crm_config" : "status", c->name, value);
+        return 0;
+}
+
+/* --- Cluster status --- */
+
+static int view_nodes(const struct call *c)
+{
+        char *rest, *line, name[64];
+        int online, number = 0;
+
+        if (c->flag == 'n') {
+                puts(variable("OCF_RESKEY_CRM_meta_on_node"));
+                return 0;
+        }
+        if (c->flag == 'q' || c->flag == 'i') {
+                puts("1");
+                return 0;
+        }
+        rest = ask(c, "view");
+        while ((line = strsep(&rest, "\n")))
+                if (sscanf(line, "node %63s %d", name, &online) == 2 && ++number && online) {
+                        if (c->flag == 'p')
+                                printf("%s ", name);
+                        else
+                                printf("%d %s member\n", number, name);
+                }
+        if (c->flag == 'p')
+                putchar('\n');
+        return 0;
+}
+
+static void print_nodes(const char *text)
+{
+        char name[64];
+        int online, number = 0;
+
+        puts("  <nodes>");
+        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+                if (sscanf(at, "node %63s %d", name, &online) == 2)
+                        printf("    <node name=\"%s\" id=\"%d\" online=\"%s\" standby=\"false\" maintenance=\"false\" "
+                               "pending=\"false\" unclean=\"false\" type=\"member\"/>\n",
+                               name, ++number, online ? "true" : "false");
+        puts("  </nodes>");
+}
+
+/* Prints the cluster status like `crm_mon --output-as=xml`. The line layout matters, because agents search
+ * the output line by line. */
+static int view_all(const struct call *c)
+{
+        const char *text = ask(c, "view");
+        char resource[128], agent[128], node[64], role;
+
+        puts("<pacemaker-result api-version=\"2.25\" request=\"crm_mon\">");
+        print_nodes(text);
+        puts("  <resources>");
+        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+                if (sscanf(at, "role %127s %127s %63s %c", resource, agent, node, &role) == 4 && role != '-')
+                        printf("    <resource id=\"%s\" resource_agent=\"ocf:%s\" role=\"%s\" active=\"true\" "
+                               "orphaned=\"false\" blocked=\"false\" managed=\"true\" failed=\"false\" "
+                               "failure_ignored=\"false\" nodes_running_on=\"1\"><node name=\"%s\" cached=\"true\"/>"
+                               "</resource>\n",
+                               resource, agent, role == 'p' ? "Promoted" : "Unpromoted", node);
+        puts("  </resources>\n</pacemaker-result>");
+        return 0;
+}
+
+static int view_resource(const struct call *c)
+{
+        const char *text, *wanted = c->resource ? c->resource : variable("OCF_RESOURCE_INSTANCE");
+        char resource[128], agent[128], node[64], role;
+
+        if (c->parameter) {
+                bool one = strstr(c->parameter, "-max") && strcmp(c->parameter, "clone-max") != 0;
+                puts(strcmp(c->parameter, "notify") == 0      ? "true"
+                     : strcmp(c->parameter, "clone-max") == 0 ? variable("OCF_RESKEY_CRM_meta_clone_max")
+                     : one                                    ? "1"
+                                                              : "");
+                return 0;
+        }
+        text = c->locates ? ask(c, "view") : "";
+        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+                if (sscanf(at, "role %127s %127s %63s %c", resource, agent, node, &role) == 4 &&
+                    role != '-' && strcmp(resource, wanted) == 0)
+                        printf("resource %s is running on: %s%s\n", resource, node,
+                               role == 'p' ? " Promoted" : "");
+        return 0;
+}
+
+/* --- Options --- */
+
+static const struct option_row {
+        const char *shown; /* The tool that has this option, or "" for all tools. */
+        const char *words; /* The spellings of the option, each surrounded by spaces. */
+        char means;
+        bool value;
+} options[] = {
+        {"attrd_updater", " -p --private ", ' ', false},
+        {"attrd_updater", " -Q --query ", 'G', false},
+        {"attrd_updater", " -d --delay -S --section ", ' ', true},
+        {"crm_node", " -n --name ", 'n', false},
+        {"crm_node", " -p --partition ", 'p', false},
+        {"crm_node", " -q --quorum ", 'q', false},
+        {"crm_node", " -l --list ", 'l', false},
+        {"crm_node", " -i --cluster-id ", 'i', false},
+        {"crm_resource", " -r --resource ", 'r', true},
+        {"crm_resource", " -g --get-parameter ", 'g', true},
+        {"crm_resource", " -W --locate ", 'W', false},
+        {"crm_attribute", " -p --promotion ", 'P', false},
+        {"crm_master", " -r --resource ", 'r', true},
+        {"", " -v -U --update --attr-value ", 'v', true},
+        {"", " -n --name --attr-name ", 'N', true},
+        {"", " -N --node --node-uname ", 'h', true},
+        {"", " -l --lifetime ", 'L', true},
+        {"", " -t --type ", 't', true},
+        {"", " -s --set-name ", ' ', true},
+        {"", " -d --default ", 'd', true},
+        {"", " -D --delete ", 'D', false},
+        {"", " -G --query --get-value ", 'G', false},
+        {"", " -q -Q --quiet ", 'Q', false},
+};
+
+static const struct option_row *find_option(const char *tool, const char *word, size_t n)
+{
+        char between[128];
+
+        text_format(between, sizeof(between), " %.*s ", (int)n, word);
+        for (size_t i = 0; i < COUNT(options); i++)
+                if ((!options[i].shown[0] || strcmp(options[i].shown, tool) == 0) &&
+                    strstr(options[i].words, between))
+                        return &options[i];
+        return NULL;
+}
+
+static void take_promotion(struct call *c)
+{
+        const char *own = c->resource ? c->resource : variable("OCF_RESOURCE_INSTANCE");
+
+        text_format(c->name, sizeof(c->name), "master-%.*s", (int)strcspn(own, ":"), own);
+}
+
+static void take(struct call *c, char means, const char *value)
+{
+        switch (means) {
+        case 'v':
+                c->deed = PUT;
+                c->value = value;
+                break;
+        case 'D': c->deed = DROP; break;
+        case 'N': text_copy(c->name, sizeof(c->name), value); break;
+        case 'h': c->node = value; break;
+        case 'L': c->ever = strcmp(value, "forever") == 0; break;
+        case 't': c->cluster = strcmp(value, "crm_config") == 0; break;
+        case 'd': c->fallback = value; break;
+        case 'Q': c->quiet = true; break;
+        case 'P': take_promotion(c); break;
+        case 'r': c->resource = value; break;
+        case 'g': c->parameter = value; break;
+        case 'W': c->locates = true; break;
+        case 'n':
+        case 'p':
+        case 'q':
+        case 'l':
+        case 'i': c->flag = means; break;
+        default: break; /* The option is ignored, or selects GET, which is the default. */
+        }
+}
+
+static void read_options(struct call *c, int argc, char **argv)
+{
+        for (int i = 1; i < argc; i++) {
+                size_t n = strncmp(argv[i], "--", 2) == 0 ? strcspn(argv[i], "=") : strlen(argv[i]);
+                const struct option_row *o = find_option(c->tool, argv[i], n);
+                const char *value = "";
+                if (!o)
+                        continue;
+                if (o->value && argv[i][n] == '=')
+                        value = argv[i] + n + 1;
+                else if (o->value && i + 1 < argc)
+                        value = argv[++i];
+                take(c, o->means, value);
+        }
+}
+
+int main(int argc, char **argv)
+{
+        const char *tool = strrchr(argv[0], '/') ? strrchr(argv[0], '/') + 1 : argv[0];
+        struct call c = {.tool = tool};
+
+        text_copy(c.directory, sizeof(c.directory), variable("HA_SBIN_DIR"));
+        if (strcmp(tool, "pacemakerd") == 0) {
+                /* Agents check the Pacemaker version. With this version, they call crm_node, which this
+                 * program emulates, to get the node name. */
+                puts("Pacemaker 2.1.5");
+                return 0;
+        }
+        if (strcmp(tool, "haven-crm") == 0 || !c.directory[0]) {
+                fprintf(stderr,
+                        "haven-crm is called by OCF agents that havend runs and cannot be used directly; "
+                        "see haven-agents(5)\n");
+                return 64;
+        }
+        read_options(&c, argc, argv);
+        if (strcmp(tool, "crm_master") == 0)
+                take_promotion(&c);
+        if (strcmp(tool, "crm_node") == 0)
+                return view_nodes(&c);
+        if (strcmp(tool, "crm_mon") == 0)
+                return view_all(&c);
+        if (strcmp(tool, "crm_resource") == 0)
+                return view_resource(&c);
+        return attribute(&c);
+}

@@ -1,0 +1,88 @@
+/* Prints the exit reasons, events and problems of haven's agent-like helper programs in the format that
+ * haven-core parses. */
+#include "resource/agent/helper.h"
+
+#include "resource/agent/agent.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+void fail(int status, const char *format, ...)
+{
+        char text[1024];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        fprintf(stderr, "ocf-exit-reason:%s\n", text_clean(text));
+        exit(status);
+}
+
+const char *parameter(const char *name)
+{
+        const char *value = getenv(name);
+
+        return value ? value : "";
+}
+
+void tell(const char *format, ...)
+{
+        char text[1024];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        printf("haven-event:%s\n", text_clean(text));
+        fflush(stdout);
+}
+
+void report_problem(const char *code, const char *node, const char *format, ...)
+{
+        char text[512];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        printf("haven-problem:%s:%s:%s\n", code, node, text_clean(text));
+        fflush(stdout);
+}
+
+void fail_degraded(const char *code, const char *format, ...)
+{
+        char text[512];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        report_problem(code, "", "%s", text);
+        fail(AGENT_DEGRADED, "%s", text);
+}
+
+bool directory_make(const char *path)
+{
+        char part[512];
+        struct stat st;
+
+        if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+                return false;
+        text_copy(part, sizeof(part), path);
+        for (char *c = part + 1; *c; c++)
+                if (*c == '/') {
+                        *c = '\0';
+                        (void)mkdir(part, 0755);
+                        *c = '/';
+                }
+        if (mkdir(part, 0755) == 0)
+                return true;
+        fail(AGENT_ARGUMENTS, "cannot create directory %s: %s", path,
+             errno == EEXIST ? "a file with this name exists and is not a directory" : strerror(errno));
+}

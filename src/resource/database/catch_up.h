@@ -1,0 +1,19 @@
+/* Determines in haven-data whether a replica could be promoted quickly, and ends the client sessions that
+ * prevent this.
+ *
+ * Before a replica can be promoted, it must apply everything that it has received. The time that this takes
+ * is measured in rounds. A round records the position that the replica has received, and ends when the
+ * replica has applied that position. */
+#pragma once
+
+#include "resource/database/engine.h"
+
+/* Updates two fields of d->is: `behind` (the replica needs a long time to apply its backlog) and `caught_up`
+ * (the replica is ready for the announced switchover). Before a switchover, also ends the client sessions
+ * that keep the replica from applying changes. Call this after the engine's look(). */
+void data_catch_up_look(struct data *d);
+/* Returns the delay in ms before the next loop iteration: `pause`, or less while a switchover waits for the
+ * replica to catch up. */
+uint32_t data_catch_up_pause(const struct data *d, uint32_t pause);
+/* Ends the sessions that keep this replica from applying changes or from being promoted. */
+void data_unblock(struct data *d);

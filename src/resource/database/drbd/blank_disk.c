@@ -1,0 +1,42 @@
+/* Checks whether a DRBD backing disk is blank. Reads bypass the page cache, because the cache does not
+ * reflect the writes that DRBD makes below it. */
+#include "resource/database/drbd/drbd.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PIECE (1024 * 1024)
+#define BLOCK 4096
+
+static int is_zero_at(int fd, off_t at, char *bytes)
+{
+        ssize_t n = pread(fd, bytes, PIECE, at);
+
+        if (n < 0)
+                return -errno;
+        for (ssize_t i = 0; i < n; i++)
+                if (bytes[i] != 0)
+                        return 0;
+        return n > 0;
+}
+
+int drbd_disk_is_blank(const char *path, bool whole)
+{
+        int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+
+        if (fd == -1)
+                return -errno;
+        char *bytes = aligned_alloc(BLOCK, PIECE);
+        if (bytes == NULL)
+                abort();
+        off_t size = lseek(fd, 0, SEEK_END);
+        int blank = is_zero_at(fd, 0, bytes);
+        if (blank == 1 && whole && size > PIECE)
+                blank = is_zero_at(fd, (size - PIECE) / BLOCK * BLOCK, bytes);
+        free(bytes);
+        close(fd);
+        return blank;
+}

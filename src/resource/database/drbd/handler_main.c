@@ -1,0 +1,53 @@
+/* haven-drbd, the handler program that the DRBD kernel module runs to ask whether the peer's data is outdated
+ * (fence-peer), or to report a split brain. The program forwards the request to haven-data (handler_socket.c) and exits
+ * with the reply as its status. The kernel acknowledges no writes until it has the reply, so the program
+ * keeps retrying, even while haven is being upgraded. */
+#include "base/text.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+#define PAUSE_NS 200000000L
+/* Number of attempts to get a reply to fence-peer, which take ten minutes in total. If this program then
+ * gives up, I/O stays suspended until haven-data finds it safe to run `drbdadm resume-io`. */
+#define TRIES     3000
+#define TELLS     10 /* Attempts for a notification, which needs no reply. */
+#define NOT_KNOWN 1
+
+static int ask(const char *word, const struct sockaddr_un *address)
+{
+        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+        char answer = 0;
+        ssize_t n = -1;
+
+        if (fd == -1)
+                return -1;
+        if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 &&
+            send(fd, word, strlen(word), MSG_NOSIGNAL) > 0)
+                n = recv(fd, &answer, 1, 0);
+        close(fd);
+        return n == 1 ? answer : -1;
+}
+
+int main(int argc, char **argv)
+{
+        const struct timespec pause = {.tv_nsec = PAUSE_NS};
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+        if (argc != 3 || !text_copy(address.sun_path, sizeof(address.sun_path), argv[2])) {
+                fprintf(stderr, "haven-drbd is a handler that DRBD runs; see haven-databases(5)\n");
+                return NOT_KNOWN;
+        }
+        int tries = strcmp(argv[1], "fence-peer") == 0 ? TRIES : TELLS;
+        for (int i = 0; i < tries; i++) {
+                int answer = ask(argv[1], &address);
+                if (answer >= 0)
+                        return answer;
+                nanosleep(&pause, NULL);
+        }
+        return NOT_KNOWN;
+}

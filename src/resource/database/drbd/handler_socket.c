@@ -1,0 +1,83 @@
+/* The socket on which haven-data receives the requests of DRBD's handler program, haven-drbd (handler_main.c). Each
+ * request uses its own connection. The request is the name of the handler, and the reply is one byte. */
+#include "resource/database/drbd/drbd.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+int drbd_ask_open(struct drbd_ask *a, const char *path)
+{
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+        *a = (struct drbd_ask){.listens = -1};
+        if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
+                return -ENAMETOOLONG;
+        (void)unlink(path);
+        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        if (fd == -1)
+                return -errno;
+        if (bind(fd, (struct sockaddr *)&address, sizeof(address)) == -1 || listen(fd, DRBD_CALLS) == -1) {
+                int error = -errno;
+                close(fd);
+                return error;
+        }
+        a->listens = fd;
+        return 0;
+}
+
+/* Reads the request of a new connection. If no request arrives in time, the connection is closed and
+ * haven-drbd tries again. A fence-peer request is queued for drbd_ask_answer(); any other request reports a
+ * split brain. */
+static void take(struct drbd_ask *a, int fd)
+{
+        char word[32] = "";
+
+        if (recv(fd, word, sizeof(word) - 1, 0) <= 0) {
+                close(fd);
+        } else if (strcmp(word, "fence-peer") != 0) {
+                a->split = true;
+                (void)send(fd, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+                close(fd);
+        } else {
+                a->call[a->count++] = fd;
+        }
+}
+
+void drbd_ask_hear(struct drbd_ask *a)
+{
+        const struct timeval soon = {.tv_usec = 200000};
+        int fd;
+
+        /* Drop the queued requests whose handler has closed its connection. */
+        for (size_t i = 0; i < a->count;) {
+                char byte;
+                if (recv(a->call[i], &byte, 1, MSG_DONTWAIT) == 0) {
+                        close(a->call[i]);
+                        a->call[i] = a->call[--a->count];
+                } else {
+                        i++;
+                }
+        }
+        while (a->listens != -1 && a->count < DRBD_CALLS &&
+               (fd = accept4(a->listens, NULL, NULL, SOCK_CLOEXEC)) != -1) {
+                setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &soon, sizeof(soon));
+                take(a, fd);
+        }
+}
+
+void drbd_ask_answer(struct drbd_ask *a, int answer)
+{
+        const char byte = (char)answer;
+
+        while (a->count > 0) {
+                a->count--;
+                (void)send(a->call[a->count], &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+                close(a->call[a->count]);
+        }
+}

@@ -1,0 +1,52 @@
+/* Determines whether a DRBD backing disk is an LVM logical volume, and how much space a snapshot of it
+ * needs. */
+#include "resource/database/drbd/drbd.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+
+#define SPARE (16U << 20) /* Added to every snapshot for LVM's metadata and for rounding to extents. */
+
+/* A logical volume is a device mapper device whose UUID begins with "LVM-". */
+bool drbd_volume_find(const char *disk, struct stat *ret_at)
+{
+        char path[64], text[8] = "";
+
+        if (stat(disk, ret_at) == -1 || !S_ISBLK(ret_at->st_mode))
+                return false;
+        snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/dm/uuid", major(ret_at->st_rdev),
+                 minor(ret_at->st_rdev));
+        FILE *file = fopen(path, "re");
+        if (file == NULL)
+                return false;
+        bool any = fgets(text, sizeof(text), file) != NULL;
+        fclose(file);
+        return any && strncmp(text, "LVM-", 4) == 0;
+}
+
+bool drbd_volume_read(const char *text, struct drbd_volume *ret_volume)
+{
+        for (const char *at = text; *at; at += strcspn(at, "\n"), at += *at == '\n') {
+                struct drbd_volume v = {0};
+                if (sscanf(at, " %127[^/ \n]/%127[^/ \n]/%" SCNu64 "/%" SCNu64 "/%127[^/ \n]", v.group,
+                           v.name, &v.size, &v.spare, v.pool) < 4)
+                        continue;
+                *ret_volume = v;
+                return true;
+        }
+        return false;
+}
+
+uint64_t drbd_volume_least(const struct drbd_volume *v, uint64_t differs)
+{
+        return 2 * differs + v->size / 10 + SPARE;
+}
+
+uint64_t drbd_volume_room(const struct drbd_volume *v, uint64_t differs)
+{
+        uint64_t all = v->size + v->size / 64 + SPARE, least = drbd_volume_least(v, differs);
+
+        return v->spare >= all ? all : v->spare >= least ? least : 0;
+}

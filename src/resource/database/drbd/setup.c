@@ -1,0 +1,205 @@
+/* Finds the DRBD module and programs on this node, and writes the configuration files of the device. Runs
+ * once when haven-data starts. */
+#include "resource/database/drbd/drbd.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "base/child/run.h"
+#include "resource/database/error_text.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#define FILES    "/etc/drbd.d"
+#define LIMIT_MS 3000 /* Timeout for a short-lived program; allows for a busy machine. */
+
+static int fail(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static int fail(struct data *d, const char *format, ...)
+{
+        char text[DATA_TEXT];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        data_text(d, "%s", text);
+        return -1;
+}
+
+int drbd_run(char *const argv[], char said[static DRBD_SAID])
+{
+        return child_run_tool(argv, span_ms(LIMIT_MS), said, DRBD_SAID);
+}
+
+static bool find_program(const struct data_settings *s, const char *name, char path[static DATA_PATH])
+{
+        const char *const places[] = {s->programs, "/usr/sbin", "/sbin", "/usr/local/sbin"};
+
+        for (size_t i = 0; i < COUNT(places); i++) {
+                text_format(path, DATA_PATH, "%s/%s", places[i], name);
+                if (places[i][0] != '\0' && access(path, X_OK) == 0)
+                        return true;
+        }
+        return false;
+}
+
+/* Returns the major version of the DRBD kernel module, loading the module if necessary. Returns 0 if it is
+ * unavailable. */
+static unsigned find_version(void)
+{
+        char said[DRBD_SAID], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
+        unsigned version = 0;
+
+        if (access(DRBD_KERNEL, F_OK) == -1)
+                drbd_run(modprobe, said);
+        FILE *file = fopen(DRBD_KERNEL, "re");
+        if (file == NULL)
+                return 0;
+        if (fscanf(file, "version: %u.", &version) != 1)
+                version = 0;
+        fclose(file);
+        return version;
+}
+
+/* Chooses the other named node with the highest index as the peer. A node that was removed from the group
+ * stays named while the primary still waits for it. The choice assumes that its replacement has a higher
+ * index. */
+static void find_peer(const struct data *d, struct drbd_setup *m)
+{
+        m->peer = DATA_NOBODY;
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
+                if (i != d->settings.self && d->settings.node[i].name[0] != '\0')
+                        m->peer = i;
+}
+
+/* Writes the resource file if its contents have changed. Refuses to overwrite a file that haven did not
+ * write. */
+static int write_resource(struct data *d, struct drbd_setup *m, const struct drbd_file *file)
+{
+        char text[DRBD_FILE_MAX], there[DRBD_FILE_MAX], path[DATA_PATH];
+        size_t n = drbd_file_write(&d->settings, file, text);
+
+        if (n == 0)
+                return fail(
+                        d,
+                        "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow; use paths without special characters",
+                        d->settings.disk, file->program, file->socket);
+        text_format(path, sizeof(path), FILES "/%s.res", d->settings.resource);
+        ssize_t had = file_read(path, there, sizeof(there));
+        if (had == (ssize_t)n && memcmp(text, there, n) == 0)
+                return 0;
+        if (had != -ENOENT && (had < (ssize_t)strlen(DRBD_FILE_HEAD) ||
+                               memcmp(there, DRBD_FILE_HEAD, strlen(DRBD_FILE_HEAD)) != 0))
+                return fail(
+                        d,
+                        "cannot write the DRBD configuration: %s already exists and was not written by haven. Move that file out of " FILES
+                        ", so that haven can write its own file",
+                        path);
+        int r = file_replace(path, text, n, 0600);
+        if (r != 0)
+                return fail(d, "cannot write %s: %s", path, data_error_text(-r));
+        m->changed = had != -ENOENT;
+        return 0;
+}
+
+/* Writes a private drbd.conf for the commands that haven runs and for the handlers that the kernel runs
+ * later. With the system-wide file, DRBD's programs might first contact a server on the internet
+ * (usage-count). */
+static int write_config(struct data *d, struct drbd_setup *m)
+{
+        char text[DATA_PATH];
+
+        text_format(m->config, sizeof(m->config), "%s/drbd.conf", d->settings.data);
+        size_t n =
+                text_format(text, sizeof(text), "global { usage-count no; }\ninclude \"" FILES "/%s.res\";\n",
+                            d->settings.resource);
+        int r = file_replace(m->config, text, n, 0600);
+        return r == 0 ? 0 : fail(d, "cannot write %s: %s", m->config, data_error_text(-r));
+}
+
+/* Length in bytes of DRBD's shared secret. DRBD gets its own derived secret, because its programs pass the
+ * secret on the command line, where all local users can see it. */
+#define SECRET 20
+static void make_secret(const struct data_settings *s, char text[static 2 * SECRET + 1])
+{
+        uint8_t secret[SECRET];
+
+        crypto_generichash(secret, sizeof(secret), (const uint8_t *)s->resource, strlen(s->resource),
+                           (const uint8_t *)s->secret, strnlen(s->secret, crypto_generichash_KEYBYTES_MAX));
+        sodium_bin2hex(text, 2 * SECRET + 1, secret, sizeof(secret));
+}
+
+static int write_files(struct data *d, struct drbd_setup *m)
+{
+        char secret[2 * SECRET + 1];
+        struct utsname host;
+        char program[DATA_PATH + 16];
+        ssize_t n = readlink("/proc/self/exe", program, DATA_PATH);
+
+        program[n < 0 ? 0 : n] = '\0';
+        char *slash = strrchr(program, '/');
+        if (slash == NULL || uname(&host) == -1)
+                return fail(
+                        d,
+                        "cannot generate the DRBD configuration: cannot read /proc/self/exe or the host name; check that /proc is mounted");
+        snprintf(slash, sizeof(program) - (size_t)(slash - program), "/haven-drbd");
+        make_secret(&d->settings, secret);
+        const struct drbd_file file = {.version = find_version(),
+                                       .host = host.nodename,
+                                       .device = m->device,
+                                       .program = program,
+                                       .socket = m->socket,
+                                       .peer = m->peer,
+                                       .secret = secret};
+        m->version = file.version;
+        if (file.version < 8)
+                return fail(d, "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
+        return write_resource(d, m, &file) != 0 || write_config(d, m) != 0 ? -1 : 0;
+}
+
+/* Keeps the device and disk of the existing resource file while that device is up, even if haven.conf
+ * specifies others. Otherwise drbdadm would detach the old disk while it is in use. */
+static void leave_what_is_up(struct data *d, struct drbd_setup *m)
+{
+        char text[DRBD_FILE_MAX + 1], path[DATA_PATH + 16], device[DATA_PATH], disk[DATA_PATH];
+
+        text_format(path, sizeof(path), FILES "/%s.res", d->settings.resource);
+        ssize_t n = file_read(path, text, sizeof(text) - 1);
+        text[n > 0 ? n : 0] = '\0';
+        if (!drbd_file_read(text, device, disk) ||
+            (strcmp(device, m->device) == 0 && strcmp(disk, d->settings.disk) == 0))
+                return;
+        text_format(path, sizeof(path), "/sys/block/%s", strrchr(device, '/') + 1);
+        if (access(path, F_OK) == -1)
+                return;
+        data_event(d,
+                   "DRBD still uses device %s on disk %s, but haven.conf now specifies "
+                   "device %s on disk %s. To apply the change, run 'systemctl restart "
+                   "havend' on this node while the other node is in sync",
+                   device, disk, m->device, d->settings.disk);
+        text_copy(m->device, sizeof(m->device), device);
+        text_copy(d->settings.disk, sizeof(d->settings.disk), disk);
+}
+
+int drbd_set_up(struct data *d, struct drbd_setup *m)
+{
+        text_copy(m->device, sizeof(m->device), d->settings.data);
+        leave_what_is_up(d, m);
+        m->minor = (unsigned)strtoul(m->device + strcspn(m->device, "0123456789"), NULL, 10);
+        /* A raw disk has no place for the marker file, so the marker is stored next to the state file. DRBD's
+         * generation identifiers identify the data itself. */
+        text_copy(d->settings.data, sizeof(d->settings.data), d->settings.memory);
+        *strrchr(d->settings.data, '/') = '\0';
+        text_format(m->socket, sizeof(m->socket), "%s/ask", d->settings.data);
+        find_peer(d, m);
+        if (!find_program(&d->settings, "drbdadm", m->adm) ||
+            !find_program(&d->settings, "drbdsetup", m->setup))
+                return fail(d, "drbdadm or drbdsetup not found: install drbd-utils");
+        return write_files(d, m);
+}

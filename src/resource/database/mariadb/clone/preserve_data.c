@@ -1,0 +1,226 @@
+/* Preserves MariaDB data that may exist on no other node.
+ *
+ * A full copy moves the previous data to DATA/.haven/before. The next copy deletes that directory only if it
+ * contains the file haven.redundant, which records that the primary had all of its transactions. Otherwise
+ * the directory is renamed and left to the operator. */
+#include "resource/database/mariadb/replication/binlog.h"
+#include "resource/database/mariadb/directory.h"
+#include "resource/database/mariadb/mariadb.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "resource/database/error_text.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define REDUNDANT "before/haven.redundant"
+#define LOG_LINK                                                                                             \
+        "haven.binlog" /* Link from preserved data to its binary logs, if they were in another directory. */
+
+/* Builds an unused path by appending the current time to `prefix`, and also a counter if necessary. */
+static const char *unused_path(const char *prefix, char path[static MARIA_PATH])
+{
+        char date[32];
+        time_t now = time(NULL);
+        struct stat st;
+        struct tm utc;
+
+        strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&now, &utc));
+        text_format(path, MARIA_PATH, "%s-%s", prefix, date);
+        for (unsigned n = 2; lstat(path, &st) == 0; n++)
+                text_format(path, MARIA_PATH, "%s-%s-%u", prefix, date, n);
+        return path;
+}
+
+static int find_surplus(struct data *d, char path[static BINLOG_PATH], struct binlog_surplus *ret_surplus)
+{
+        const struct maria *m = maria_of(d);
+        int r = binlog_newest(m->config.log_index, m->config.log_bin, path);
+
+        return r != 0 ? r : binlog_find_surplus(path, m->primary.history, ret_surplus);
+}
+
+bool maria_keep_tail(struct data *d)
+{
+        struct maria *m = maria_of(d);
+        struct binlog_surplus surplus = {0};
+        char log[BINLOG_PATH], prefix[MARIA_PATH], path[MARIA_PATH];
+
+        if (m->tail_saved)
+                return true;
+        int r = find_surplus(d, log, &surplus);
+        if (r == -ENOENT || (r == 0 && surplus.from == 0 && !surplus.earlier))
+                return true;
+        /* The primary also lacks transactions in earlier log files. Let crash recovery roll nothing back,
+         * because the whole data directory will be preserved. */
+        if (r == 0 && surplus.earlier) {
+                m->keep_tail = true;
+                return true;
+        }
+        bool parsed = r == 0;
+        if (!parsed) /* Save the whole file if it cannot be parsed, for example because it is encrypted. */
+                surplus = (struct binlog_surplus){0};
+        r = binlog_save_surplus(log, &surplus,
+                                unused_path(maria_own(&d->settings, "unreplicated", prefix), path));
+        if (r == 0)
+                r = files_sync_directory(maria_own(&d->settings, "", prefix));
+        if (r != 0) {
+                data_text(d, "cannot save the end of the binary log to %s before crash recovery: %s", path,
+                          data_error_text(-r));
+                return false;
+        }
+        m->tail_saved = true;
+        data_event(
+                d,
+                "the binary log %s transactions that %s does not have; they are saved in %s (read that file with mariadb-binlog)",
+                parsed ? "ends with" : "might end with", d->settings.node[d->want.owner].name, path);
+        return true;
+}
+
+bool maria_data_is_redundant(struct data *d)
+{
+        const struct maria *m = maria_of(d);
+        struct binlog_surplus surplus = {0};
+        char log[BINLOG_PATH];
+
+        /* If the primary has recovered from a crash, its tables may be damaged while those on this node are
+         * intact. The data is then not redundant. */
+        if (!maria_data_belongs(&d->settings) || m->primary_recovered || m->conflicts ||
+            find_surplus(d, log, &surplus) != 0 || surplus.earlier)
+                return false;
+        return !surplus.changes_data || (m->tail_saved && maria_tables_crashed(&d->settings));
+}
+
+void maria_keep_mark_redundant(const struct data_settings *s)
+{
+        static const char text[] =
+                "The primary had all transactions in this directory. The next full copy deletes it.\n";
+        char path[MARIA_PATH];
+
+        (void)file_replace(maria_own(s, REDUNDANT, path), text, sizeof(text) - 1,
+                           0600); /* If this fails, the directory is merely kept. */
+}
+
+static void remove_linked_logs(const struct data_settings *s)
+{
+        char link[MARIA_PATH], target[MARIA_PATH] = "";
+
+        if (readlink(maria_own(s, "before/" LOG_LINK, link), target, sizeof(target) - 1) > 0 &&
+            files_empty(target) == 0)
+                rmdir(target);
+}
+
+bool maria_keep_earlier(struct data *d)
+{
+        char before[MARIA_PATH], prefix[MARIA_PATH], path[MARIA_PATH];
+
+        if (access(maria_own(&d->settings, REDUNDANT, path), F_OK) == 0) {
+                remove_linked_logs(&d->settings);
+                return true;
+        }
+        if (rmdir(maria_own(&d->settings, "before", before)) == 0 || errno == ENOENT)
+                return true;
+        if (rename(before, unused_path(maria_own(&d->settings, "kept", prefix), path)) == -1) {
+                data_text(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
+                return false;
+        }
+        (void)files_sync_directory(maria_own(&d->settings, "", prefix));
+        data_event(
+                d,
+                "renamed %s to %s, because it might contain data that no other node has; delete the renamed directory when you no longer need that data",
+                before, path);
+        return true;
+}
+
+/* Returns true for "NAME.000001", with any further extension, and for "NAME.state". */
+static bool is_file_of_log(const char *file, const char *name)
+{
+        size_t n = strlen(name);
+
+        return strncmp(file, name, n) == 0 && file[n] == '.' &&
+               (isdigit((unsigned char)file[n + 1]) || strcmp(file + n, ".state") == 0);
+}
+
+bool maria_is_relay_file(const char *file)
+{
+        return is_file_of_log(file, MARIA_RELAY);
+}
+
+/* Creates the directory for the preserved binary logs. The link is created first, so that an interrupted move
+ * continues into the same directory. */
+static int make_log_directory(const char *base, const char *kept, char target[static MARIA_PATH])
+{
+        char link[MARIA_PATH], prefix[MARIA_PATH];
+
+        text_format(link, sizeof(link), "%s/" LOG_LINK, kept);
+        text_format(prefix, sizeof(prefix), "%s.haven", base);
+        ssize_t n = readlink(link, target, MARIA_PATH - 1);
+        if (n > 0)
+                target[n] = '\0';
+        else if (symlink(unused_path(prefix, target), link) == -1)
+                return -errno;
+        if (mkdir(target, 0700) == -1 && errno != EEXIST)
+                return -errno;
+        return files_sync_directory(kept);
+}
+
+int maria_keep_outside_logs(const struct maria_config *c, const char *kept)
+{
+        char directory[DATA_PATH], target[MARIA_PATH] = "", path[2 * MARIA_PATH];
+        const char *name = files_split(c->log_bin, directory, sizeof(directory));
+        DIR *dir = opendir(directory);
+        int r = 0;
+
+        if (dir == NULL && errno != ENOENT)
+                return -errno;
+        for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
+                if (!is_file_of_log(e->d_name, name))
+                        continue;
+                if (target[0] == '\0')
+                        r = make_log_directory(c->log_bin, kept, target);
+                text_format(path, sizeof(path), "%s/%s", target, e->d_name);
+                if (r == 0 && renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1)
+                        r = -errno;
+        }
+        if (dir != NULL)
+                closedir(dir);
+        if (r == 0 && target[0] != '\0' && (r = files_sync_directory(target)) == 0)
+                r = files_sync_directory(directory);
+        if (r != 0)
+                return r;
+        /* Delete the index, because all files that it lists have been moved. */
+        if (unlink(c->log_index) == -1)
+                return errno == ENOENT ? 0 : -errno;
+        files_split(c->log_index, directory, sizeof(directory));
+        return files_sync_directory(directory);
+}
+
+bool maria_keep_relay_log(struct data *d)
+{
+        char prefix[MARIA_PATH], kept[MARIA_PATH], path[2 * MARIA_PATH];
+        DIR *dir = opendir(d->settings.data);
+        int r = dir == NULL ? -errno : 0;
+
+        unused_path(maria_own(&d->settings, "relay-log", prefix), kept);
+        for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
+                text_format(path, sizeof(path), "%s/%s", kept, e->d_name);
+                if (maria_is_relay_file(e->d_name) && ((mkdir(kept, 0700) == -1 && errno != EEXIST) ||
+                                                       renameat(dirfd(dir), e->d_name, AT_FDCWD, path) == -1))
+                        r = -errno;
+        }
+        if (dir != NULL)
+                closedir(dir);
+        if (r != 0)
+                data_text(d, "cannot move the relay log to %s: %s", kept, data_error_text(-r));
+        else if (files_sync_directory(kept) == 0)
+                data_event(d, "the relay log that could not be applied is saved in %s", kept);
+        return r == 0;
+}

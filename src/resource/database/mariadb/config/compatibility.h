@@ -1,0 +1,11 @@
+/* Reports what changes when haven takes control of a MariaDB server, and what prevents haven from doing
+ * so. */
+#pragma once
+
+#include "resource/database/engine.h"
+
+/* Returns true if haven can run the server with its option files. Otherwise stores the first reason in
+ * `why`. */
+bool maria_handover_is_possible(struct data *d, char why[static DATA_TEXT]);
+/* Prints each incompatibility and each overridden option on a separate line, for `haven check`. */
+void maria_handover_print(struct data *d);

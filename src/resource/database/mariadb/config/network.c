@@ -1,0 +1,154 @@
+/* Computes and verifies the listen addresses of the MariaDB server. MariaDB binds with IP_FREEBIND, so a
+ * replica can listen on a virtual IP before the node has that address. */
+#include "resource/database/mariadb/config/network.h"
+
+#include "base/text.h"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define BIND_LISTS 101100 /* The first version that accepts several addresses. */
+
+/* Returns true if an entry of bind_address includes `ip`. Names are resolved as the server resolves them,
+ * because binding to an address twice would keep the server from starting. */
+static bool entry_covers(const char *entry, const struct ip *ip)
+{
+        const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+        const struct ip any = {.family = ip->family};
+        struct addrinfo *found;
+        struct ip bound;
+        bool covers = false;
+
+        if (strcmp(entry, "*") == 0)
+                return true;
+        if (getaddrinfo(entry, NULL, &hints, &found) != 0)
+                return false;
+        for (const struct addrinfo *a = found; a != NULL && !covers; a = a->ai_next) {
+                ip_from_sockaddr(a->ai_addr, &bound);
+                covers = ip_equal(&bound, ip) || ip_equal(&bound, &any);
+        }
+        freeaddrinfo(found);
+        return covers;
+}
+
+static bool list_covers(const char *list, const struct ip *ip)
+{
+        char entry[256];
+
+        while (*(list += strspn(list, ", ")) != '\0') {
+                size_t n = strcspn(list, ", ");
+
+                text_format(entry, sizeof(entry), "%.*s", (int)n, list);
+                if (entry_covers(entry, ip))
+                        return true;
+                list += n;
+        }
+        return false;
+}
+
+/* Returns true if no socket listens on the address. The test is whether bind() succeeds: with SO_REUSEADDR,
+ * only a listening socket makes it fail. */
+static bool is_unused(const struct ip *ip, uint16_t port)
+{
+        struct sockaddr_storage address;
+        socklen_t size = ip_to_sockaddr(ip, port, &address);
+        int on = 1, fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+        if (fd == -1)
+                return false;
+        bool unused = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+                      setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)) == 0 &&
+                      bind(fd, (struct sockaddr *)&address, size) == 0;
+        close(fd);
+        return unused;
+}
+
+static void add_if_lacking(const char *list, uint16_t port, const struct ip *ip,
+                           char lacking[static MARIA_BIND])
+{
+        char text[IP_TEXT];
+        size_t n = strlen(lacking);
+
+        if ((list == NULL ? is_unused(ip, port) : !list_covers(list, ip)) &&
+            !text_has_word(lacking, ip_format(ip, text)))
+                text_format(lacking + n, MARIA_BIND - n, "%s%s", n > 0 ? "," : "", text);
+}
+
+/* Lists the required addresses that `list`, a value of bind_address, does not cover. If `list` is NULL, the
+ * sockets that listen on `port` are examined instead. */
+static bool find_lacking(const struct data_settings *s, const char *list, uint16_t port,
+                         char lacking[static MARIA_BIND])
+{
+        struct ip own;
+
+        lacking[0] = '\0';
+        if (ip_parse(data_node_address(&s->node[s->self]), &own) == 0)
+                add_if_lacking(list, port, &own, lacking);
+        for (size_t i = 0; i < s->virtual_ips.count; i++)
+                add_if_lacking(list, port, &s->virtual_ips.ip[i], lacking);
+        return lacking[0] != '\0';
+}
+
+bool maria_listener_lacks(const struct data_settings *s, uint16_t port, char lacking[static MARIA_BIND])
+{
+        return find_lacking(s, NULL, port, lacking);
+}
+
+static const char *configured_addresses(const struct maria_config *c)
+{
+        return c->no_network ? "" : c->address[0] == '\0' ? "*" : c->address;
+}
+
+bool maria_bind_needs_wildcard(const struct data_settings *s, const struct maria_config *c)
+{
+        char lacking[MARIA_BIND];
+
+        return c->version < BIND_LISTS && find_lacking(s, configured_addresses(c), 0, lacking);
+}
+
+bool maria_bind_address(const struct data_settings *s, const struct maria_config *c,
+                        char bind[static MARIA_BIND])
+{
+        const char *configured = configured_addresses(c);
+        char lacking[MARIA_BIND];
+
+        if (!find_lacking(s, configured, 0, lacking))
+                return false;
+        if (c->version < BIND_LISTS)
+                text_copy(bind, MARIA_BIND, "*");
+        else
+                text_format(bind, MARIA_BIND, "%s%s%s", configured, configured[0] != '\0' ? "," : "",
+                            lacking);
+        return true;
+}
+
+static bool is_in_hosts_file(const struct ip *ip)
+{
+        FILE *file = fopen("/etc/hosts", "re");
+        char line[1024], word[64];
+        struct ip listed;
+        bool found = false;
+
+        if (file == NULL)
+                return false;
+        while (!found && fgets(line, sizeof(line), file) != NULL)
+                found = sscanf(line, "%63s", word) == 1 && ip_parse(word, &listed) == 0 &&
+                        ip_equal(&listed, ip);
+        fclose(file);
+        return found;
+}
+
+const char *maria_address_needs_dns(const struct data_settings *s, const struct maria_config *c)
+{
+        struct ip ip;
+
+        for (uint8_t i = 0; !c->no_names && i < DATA_NODES_MAX; i++)
+                if (i != s->self && s->node[i].name[0] != '\0' && ip_parse(s->node[i].address, &ip) == 0 &&
+                    !is_in_hosts_file(&ip))
+                        return s->node[i].address;
+        return NULL;
+}

@@ -1,0 +1,72 @@
+/* Reads the option files of a MariaDB server, and locates its programs. */
+#pragma once
+
+#include "resource/database/protocol.h"
+
+struct maria_config {
+        char file[DATA_PATH];    /* Main option file; "" if there is none. */
+        char socket[108];        /* Path of the server's Unix socket. */
+        char log_bin[DATA_PATH]; /* Absolute path of the binary log, without the suffix such as ".000001". */
+        char log_index[DATA_PATH]; /* Path of the binary log index. */
+        char log_error[DATA_PATH]; /* Error log; "" if the server logs to standard error. */
+        char address[DATA_TEXT];   /* bind-address; "" means all addresses. */
+        /* An option that stores part of the data outside the data directory, or "". */
+        char outside[DATA_TEXT];
+        char unlogged[DATA_TEXT]; /* An option that excludes changes from the binary log, or "". */
+        uint16_t port;
+        unsigned version; /* Server version, such as 101119 for 10.11.19. */
+        bool no_network;  /* skip-networking is set. */
+        bool no_names;    /* skip-name-resolve is set. */
+        bool expires;     /* The option files set an expiry time for binary logs. */
+        bool events;      /* The option files enable the event scheduler. */
+        unsigned workers; /* Number of parallel replication threads. */
+        bool galera;
+        char log_engine[32]; /* binlog-storage-engine; "" if the binary log uses ordinary files. */
+};
+
+/* Reads the option files with my_print_defaults. Returns 0, or a negative errno with a message in `why`. */
+int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
+                      char why[static DATA_TEXT]);
+
+/* Determines the version of the server program. Rejects MySQL and Percona Server, and their data directories.
+ * Returns 0, or a negative errno with a message in `why`. */
+int maria_config_identify(const struct data_settings *s, const char *server, unsigned *ret_version,
+                          char why[static DATA_TEXT]);
+
+/* Returns false, with a message in `why`, if an option makes semi-synchronous replication impossible. */
+bool maria_config_is_supported(const struct maria_config *c, char why[static DATA_TEXT]);
+
+/* All options of the option files, in order. */
+struct maria_file_options {
+        size_t count;
+        struct maria_file_option {
+                char *name;        /* Spelled with hyphens, and without "loose-". */
+                const char *value; /* "ON" if the option has no value. */
+                bool ignored;      /* haven cancels the effect of this option. */
+        } * option;
+};
+
+/* Reads all options. The caller must free them with maria_options_free(). Returns 0, or a negative errno with
+ * a message in `why`. */
+int maria_options_read(const struct data_settings *s, const struct maria_config *c,
+                       struct maria_file_options *ret_options, char why[static DATA_TEXT]);
+void maria_options_free(struct maria_file_options *options);
+/* Returns the last value of the option `name`, or NULL if the option files do not set it. */
+const char *maria_option_value(const struct maria_file_options *options, const char *name);
+bool maria_value_is_on(const char *value);
+
+/* Writes a filtered option file if the server needs one. Some harmful options, such as binlog_do_db, cannot
+ * be overridden on the command line. If the option files contain any of these, the function writes all other
+ * options to `path` and returns 1. Returns 0 if they contain none, or a negative errno with a message in
+ * `why`. Also updates the members of `config` that may change while haven-data runs. */
+int maria_config_filter(const struct data_settings *s, struct maria_config *config, const char *path,
+                        char why[static DATA_TEXT]);
+/* Writes an option file that has the server's options, but no groups of other programs. Returns false with a
+ * message in `why` on failure. */
+bool maria_config_write_server_options(const struct data_settings *s, const struct maria_config *config,
+                                       const char *path, char why[static DATA_TEXT]);
+
+/* Finds a MariaDB program by trying each name in the NULL-terminated list `names`. Returns false with a
+ * message in `why` if none exists. */
+bool maria_program(const struct data_settings *s, const char *const names[], char path[static DATA_PATH],
+                   char why[static DATA_TEXT]);

@@ -1,0 +1,42 @@
+/* Finds faults in a MariaDB server's configuration that would otherwise appear only at its next start or
+ * promotion. */
+#pragma once
+
+#include "resource/database/engine.h"
+
+#include <mysql.h>
+
+/* Queries the plugins and the settings that clients would notice after a failover. Needs no privileges. The
+ * variable system_time_zone cannot be compared, because its value depends on whether the server was started
+ * in summer or in winter. */
+#define MARIA_SETTINGS_SQL                                                                                      \
+        "select lower(variable_name), ifnull(variable_value, '') from information_schema.global_variables"      \
+        " where variable_name in ('autocommit', 'auto_increment_increment', 'character_set_server',"            \
+        " 'collation_server', 'default_storage_engine', 'encrypt_binlog', 'explicit_defaults_for_timestamp',"   \
+        " 'ft_min_word_len', 'group_concat_max_len', 'have_ssl', 'init_connect', 'innodb_encrypt_tables',"      \
+        " 'innodb_ft_min_token_size', 'innodb_strict_mode', 'local_infile', 'log_bin_trust_function_creators'," \
+        " 'lower_case_table_names', 'max_allowed_packet', 'max_connections', 'max_statement_time',"             \
+        " 'max_user_connections', 'old_mode', 'require_secure_transport', 'skip_name_resolve', 'sql_mode',"     \
+        " 'time_zone', 'tx_isolation', 'wait_timeout')"                                                         \
+        " union all select 'the system time zone (minutes from UTC in January/July)', concat("                  \
+        " timestampdiff(minute, '2026-01-15', convert_tz('2026-01-15', '+00:00', 'SYSTEM')), '/',"              \
+        " timestampdiff(minute, '2026-07-15', convert_tz('2026-07-15', '+00:00', 'SYSTEM')))"                   \
+        " union all select 'plugins', ifnull(group_concat(lower(plugin_name) order by plugin_name), '')"        \
+        " from information_schema.plugins where plugin_status = 'ACTIVE' and plugin_library is not null"
+
+struct maria_readiness {
+        uint64_t next, files_next; /* Times of the next checks of the server and of its option files. */
+        uint64_t compared;         /* Time at which `different` was determined. */
+        pid_t server;              /* The process that `promotion` and `restart` describe. */
+        pid_t filter_server;       /* The process that `filter` describes. */
+        char filter[DATA_TEXT];    /* The server's binary log filter, as an option; "" if there is none. */
+        pid_t job;                 /* Process ID of this module's job in d->side; 0 if there is none. */
+        char checksum[48];         /* Checksum of the options that were validated last. */
+        char config[DATA_TEXT], promotion[DATA_TEXT], restart[DATA_TEXT],
+                different[DATA_TEXT]; /* Warning messages; "" means no warning. */
+};
+
+/* Runs the checks that are due, and reports the warnings for this loop iteration. */
+void maria_readiness_check(struct data *d);
+/* Compares the primary's result of MARIA_SETTINGS_SQL with that of the local server. */
+void maria_readiness_compare(struct data *d, uint8_t primary, MYSQL_RES *theirs);

@@ -1,0 +1,16 @@
+/* Runs the MariaDB server program to check whether it accepts the option files. */
+#pragma once
+
+#include "resource/database/engine.h"
+
+/* Validates the option files and waits for the result. Returns false, with a message in `why`, if the server
+ * would not start or the check fails. */
+bool maria_validate(const struct data *d, char why[static DATA_TEXT]);
+
+/* Starts the validation in the background, as d->side. Returns 0 or a negative errno. */
+int maria_validate_start(struct data *d, const char *job);
+/* Returns the result of the background validation, in the same way as maria_validate(). */
+bool maria_validate_result(const struct data *d, char why[static DATA_TEXT]);
+/* Starts a job in d->side that prints a checksum of all options, including those in included files. Returns 0
+ * or a negative errno. */
+int maria_checksum_start(struct data *d, const char *job);

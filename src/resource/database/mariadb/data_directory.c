@@ -1,0 +1,218 @@
+/* Classifies the contents of the MariaDB data directory, records which group they belong to, and creates a
+ * new database.
+ *
+ * The file DATA/.haven/group names the group. It is written when the server is first promoted in that group,
+ * and whenever a new copy is installed. */
+#include "resource/database/mariadb/directory.h"
+#include "resource/database/mariadb/mariadb.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "resource/database/error_text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static bool is_one_of(const char *name, const char *const names[])
+{
+        for (size_t i = 0; names[i] != NULL; i++)
+                if (strcmp(name, names[i]) == 0)
+                        return true;
+        return false;
+}
+
+static bool is_directory(const char *directory, const char *name)
+{
+        char path[DATA_PATH + 300];
+        struct stat st;
+
+        text_format(path, sizeof(path), "%s/%s", directory, name);
+        return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+static bool has_tables(const char *directory, const char *name)
+{
+        char path[DATA_PATH + 300];
+        bool any = false;
+
+        text_format(path, sizeof(path), "%s/%s", directory, name);
+        DIR *dir = opendir(path);
+        for (struct dirent *e; dir != NULL && !any && (e = readdir(dir)) != NULL;)
+                any = e->d_name[0] != '.' && strcmp(e->d_name, "db.opt") != 0;
+        if (dir == NULL)
+                return true; /* Assume that an unreadable directory has tables. */
+        closedir(dir);
+        return any;
+}
+
+enum maria_data maria_data_is(const struct data_settings *s, char why[static DATA_TEXT])
+{
+        static const char *const passed_over[] = {".", "..", MARIA_OWN, "lost+found", NULL};
+        static const char *const makers[] = {"mysql", "performance_schema", "sys", NULL};
+        bool any = false, system = false, databases = false;
+        char stranger[256] = "";
+        /* The directory need not exist if the database user is allowed to create it. */
+        if (mkdir(s->data, 0700) == -1 && errno != EEXIST) {
+                text_format(why, DATA_TEXT,
+                            "cannot create the data directory %s: %s; create it and make user %s its owner",
+                            s->data, strerror(errno), s->user);
+                return MARIA_UNREADABLE;
+        }
+        DIR *dir = opendir(s->data);
+        if (dir == NULL) {
+                text_format(why, DATA_TEXT, "cannot read the data directory %s: %s%s%s", s->data,
+                            strerror(errno), errno == EACCES ? "; it must be owned by user " : "",
+                            errno == EACCES ? s->user : "");
+                return MARIA_UNREADABLE;
+        }
+        for (struct dirent *e; (e = readdir(dir)) != NULL;) {
+                if (is_one_of(e->d_name, passed_over))
+                        continue;
+                any = true;
+                if (strcmp(e->d_name, "mysql") == 0)
+                        system = true;
+                else if (stranger[0] == '\0')
+                        text_copy(stranger, sizeof(stranger), e->d_name);
+                if (e->d_name[0] != '#' && !is_one_of(e->d_name, makers) && is_directory(s->data, e->d_name))
+                        databases =
+                                databases || strcmp(e->d_name, "test") != 0 || has_tables(s->data, "test");
+        }
+        closedir(dir);
+        if (!any)
+                return MARIA_NONE;
+        if (system)
+                return databases ? MARIA_DATA : MARIA_FRESH;
+        text_format(
+                why, DATA_TEXT,
+                "%s is not a MariaDB data directory and is not empty (it contains %s); empty it or correct the setting 'data'",
+                s->data, text_clean(stranger));
+        return MARIA_FOREIGN;
+}
+
+static void identity(const struct data_settings *s, char text[static 128])
+{
+        text_format(text, 128, "%s %s %s\n", s->cluster, s->group, s->resource);
+}
+
+bool maria_data_belongs(const struct data_settings *s)
+{
+        char path[DATA_PATH + 32], mine[128], there[128] = "";
+
+        identity(s, mine);
+        text_format(path, sizeof(path), "%s/" MARIA_OWN "/group", s->data);
+        return file_read(path, there, sizeof(there) - 1) > 0 && strcmp(mine, there) == 0;
+}
+
+int maria_data_belongs_now(const struct data_settings *s)
+{
+        char path[DATA_PATH + 32], mine[128];
+
+        if (maria_data_belongs(s))
+                return 0;
+        text_format(path, sizeof(path), "%s/" MARIA_OWN, s->data);
+        if (mkdir(path, 0700) == -1 && errno != EEXIST)
+                return -errno;
+        identity(s, mine);
+        text_format(path, sizeof(path), "%s/" MARIA_OWN "/group", s->data);
+        return file_replace(path, mine, strlen(mine), 0600);
+}
+
+const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH])
+{
+        text_format(path, MARIA_PATH, "%s/" MARIA_OWN "/%s", s->data, name);
+        return path;
+}
+
+bool maria_invalidate(struct data *d)
+{
+        int r = data_copy_void(d);
+
+        if (r != 0)
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
+        return r == 0;
+}
+
+/* Each server needs its own directory, because a starting server deletes all temporary tables there,
+ * including those of another running server. The directory is next to the state file instead of on the data
+ * disk, so that haven's queries still work when the data disk is full. */
+char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR])
+{
+        static const char name[] = "TMPDIR=";
+        const char *slash = strrchr(s->memory, '/');
+
+        /* MariaDB treats a colon as a separator between directories. */
+        if (slash == NULL || strchr(s->memory, ':') != NULL)
+                return NULL;
+        text_format(text, MARIA_TMPDIR, "%s%.*s/tmp", name, (int)(slash - s->memory), s->memory);
+        return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : NULL;
+}
+
+/* Creates or empties MARIA_OWN/new. The database is built there, so that an interrupted attempt is not
+ * mistaken for a database. */
+static int prepare_new(const struct data_settings *s, char path[static DATA_PATH + 32])
+{
+        text_format(path, DATA_PATH + 32, "%s/" MARIA_OWN, s->data);
+        if (mkdir(path, 0700) == -1 && errno != EEXIST)
+                return -errno;
+        text_format(path, DATA_PATH + 32, "%s/" MARIA_OWN "/new", s->data);
+        int r = files_empty(path);
+        return r == 0 && mkdir(path, 0700) == -1 && errno != EEXIST ? -errno : r;
+}
+
+/* Starts mariadb-install-db. Without --force, the program looks up the host name in DNS, and blocks if the
+ * name server is unreachable. */
+static enum data_step start_creating(struct data *d)
+{
+        static const char *const names[] = {"mariadb-install-db", "mysql_install_db", NULL};
+        const struct maria *m = maria_of(d);
+        char program[DATA_PATH], why[DATA_TEXT], file[DATA_PATH + 32], new[DATA_PATH + 32],
+                data[DATA_PATH + 64], user[64];
+        char *argv[] = {program, file, data, (char *)"--skip-test-db", user, (char *)"--force", NULL};
+        char tmpdir[MARIA_TMPDIR];
+
+        if (!maria_program(&d->settings, names, program, why)) {
+                data_text(d, "%s", why);
+                return DATA_FAILED;
+        }
+        int r = prepare_new(&d->settings, new);
+        if (r != 0) {
+                data_text(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
+                return DATA_FAILED;
+        }
+        if (m->config.file[0] != '\0')
+                text_format(file, sizeof(file), "--defaults-file=%s", m->config.file);
+        else
+                text_copy(file, sizeof(file), "--no-defaults");
+        text_format(data, sizeof(data), "--datadir=%s", new);
+        text_format(user, sizeof(user), "--auth-root-socket-user=%s", d->settings.user);
+        char *environment[] = {maria_tmpdir(&d->settings, tmpdir), NULL};
+        r = data_job_start(d, "create", argv, environment);
+        if (r != 0) {
+                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
+                return DATA_FAILED;
+        }
+        data_text(d, "creating an empty database");
+        return DATA_AGAIN;
+}
+
+enum data_step maria_create(struct data *d)
+{
+        if (data_job_runs(d))
+                return DATA_AGAIN;
+        if (!data_job_ended(d, "create")) {
+                data_job_clear(d);
+                return start_creating(d);
+        }
+        bool made = d->job.status == 0;
+        if (!made)
+                data_text(d, "cannot create a database in %s: %s", d->settings.data, d->job.said);
+        data_job_clear(d);
+        if (!made || maria_take_new(d, "before") != 0)
+                return DATA_FAILED;
+        data_event(d, "created an empty database in %s", d->settings.data);
+        return DATA_AGAIN;
+}

@@ -1,0 +1,28 @@
+/* Records the GTID position and role of the local MariaDB server in the state file (`note` in persistent_state.h). The
+ * position distinguishes a restored backup from the current data even if both have the same marker (K7). */
+#pragma once
+
+#include "resource/database/mariadb/mariadb.h"
+
+#define MARIA_BOOT 9
+
+/* Returns the first part of the kernel's boot ID in `boot`. */
+void maria_boot_id(char boot[static MARIA_BOOT]);
+/* Returns true if the server is not the primary and `position` is behind the recorded position. */
+bool maria_note_is_older(struct data *d, const struct gtid_set *position);
+/* Updates the record periodically and when the role changes. Called in every look. */
+void maria_note_keep(struct data *d);
+/* Records the primary role. Must be called before the server accepts writes. Returns 0 or a negative
+ * errno. */
+int maria_note_leads(struct data *d);
+/* Records the replica role. Must be called before the replica acknowledges anything. Returns 0 or a negative
+ * errno. */
+int maria_note_follows(struct data *d);
+/* Returns true if the last recorded role is that of the primary. */
+bool maria_note_led(const struct data *d);
+/* Clears the recorded position, because the data is being replaced. Returns 0 or a negative errno. */
+int maria_note_forget(struct data *d);
+/* Invalidates the data if the machine crashed while the server was a replica, unless the replica had
+ * sync_relay_log = 1. Any other replica does not sync its relay log at once, so it may have lost acknowledged
+ * transactions and must catch up again. Called at startup. */
+void maria_note_judge_crash(struct data *d);

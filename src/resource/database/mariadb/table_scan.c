@@ -1,0 +1,154 @@
+/* Determines the storage engine of each MariaDB table from its definition (.frm) file. The file begins with
+ * the bytes 0xfe 0x01. Byte 3 is the number of the storage engine. For a partitioned table, byte 61 is the
+ * number of the engine of its partitions. */
+#include "resource/database/mariadb/table_scan.h"
+
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define ENGINE_AT           3
+#define PARTITION_ENGINE_AT 61
+#define ENGINE_MEMORY       6
+#define ENGINE_PARTITIONED  20
+#define MORE_SIZE           sizeof(" and 4294967295 more")
+
+struct scan {
+        struct maria_tables *tables;
+        char *names;
+        size_t size, used;
+        unsigned omitted;
+        int error;
+};
+
+/* Returns the name of a non-transactional engine, or NULL for an engine that has transactions or stores no
+ * rows of its own. */
+static const char *engine_name(uint8_t number)
+{
+        switch (number) {
+        case ENGINE_MEMORY: return "MEMORY";
+        case 9: return "MyISAM";
+        case 16: return "ARCHIVE";
+        case 17: return "CSV";
+        case 42: return "Aria";
+        default: return NULL;
+        }
+}
+
+/* Converts a file name to a table or database name. File names encode ASCII punctuation as in "@002d". Other
+ * encoded characters are left unchanged. */
+static void decode_name(const char *file, size_t length, char name[static NAME_MAX + 1])
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < length; i++) {
+                char digits[3] = "", *end = digits;
+                long code = 0;
+
+                if (i + 5 <= length && strncmp(file + i, "@00", 3) == 0) {
+                        memcpy(digits, file + i + 3, 2);
+                        code = strtol(digits, &end, 16);
+                }
+                if (end == digits + 2 && code >= ' ' && code <= '~') {
+                        name[n++] = (char)code;
+                        i += 4;
+                } else {
+                        name[n++] = file[i];
+                }
+        }
+        name[n] = '\0';
+        text_clean(name);
+}
+
+static void add_name(struct scan *s, const char *database, const char *file, const char *engine)
+{
+        char schema[NAME_MAX + 1], table[NAME_MAX + 1], entry[2 * NAME_MAX + 32];
+
+        decode_name(database, strlen(database), schema);
+        decode_name(file, strlen(file) - strlen(".frm"), table);
+        text_format(entry, sizeof(entry), "%s%s.%s (%s)", s->used == 0 ? "" : ", ", schema, table, engine);
+        if (s->used + strlen(entry) + MORE_SIZE > s->size) {
+                s->omitted++;
+                return;
+        }
+        text_copy(s->names + s->used, s->size - s->used, entry);
+        s->used += strlen(entry);
+}
+
+/* Records errno, unless the error is expected. A table or database may be dropped during the scan, and the
+ * data directory also contains plain files. */
+static void record_error(struct scan *s)
+{
+        if (errno != ENOENT && errno != ENOTDIR)
+                s->error = -errno;
+}
+
+static void scan_table(struct scan *s, int directory, const char *database, const char *file)
+{
+        uint8_t head[PARTITION_ENGINE_AT + 1] = {0};
+        int fd = openat(directory, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+
+        if (fd == -1 || read(fd, head, sizeof(head)) == -1)
+                record_error(s);
+        if (fd != -1)
+                close(fd);
+        uint8_t number = head[head[ENGINE_AT] == ENGINE_PARTITIONED ? PARTITION_ENGINE_AT : ENGINE_AT];
+        if (head[0] != 0xfe || head[1] != 0x01 || engine_name(number) == NULL)
+                return;
+        if (number == ENGINE_MEMORY)
+                s->tables->in_memory++;
+        else
+                s->tables->on_disk++;
+        add_name(s, database, file, engine_name(number));
+}
+
+static void scan_database(struct scan *s, int data, const char *database)
+{
+        int fd = openat(data, database, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        DIR *dir = fd == -1 ? NULL : fdopendir(fd);
+
+        if (dir == NULL) {
+                record_error(s);
+                if (fd != -1)
+                        close(fd);
+                return;
+        }
+        for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+                const char *extension = strrchr(e->d_name, '.');
+
+                if (e->d_name[0] != '#' && extension != NULL && strcmp(extension, ".frm") == 0)
+                        scan_table(s, fd, database, e->d_name);
+        }
+        closedir(dir);
+}
+
+static bool is_user_database(const char *name)
+{
+        return name[0] != '.' && name[0] != '#' && strcmp(name, "mysql") != 0 && strcmp(name, "sys") != 0 &&
+               strcmp(name, "performance_schema") != 0 && strcmp(name, "lost+found") != 0;
+}
+
+int maria_tables_find(const char *data, struct maria_tables *ret_tables, char *names, size_t size)
+{
+        struct scan s = {.tables = ret_tables, .names = names, .size = size};
+        DIR *dir = opendir(data);
+
+        *ret_tables = (struct maria_tables){0};
+        names[0] = '\0';
+        if (dir == NULL)
+                return -errno;
+        for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+                if (is_user_database(e->d_name))
+                        scan_database(&s, dirfd(dir), e->d_name);
+        closedir(dir);
+        if (s.omitted > 0)
+                text_format(names + s.used, size - s.used, s.used == 0 ? "%u in total" : " and %u more",
+                            s.omitted);
+        return s.error;
+}

@@ -1,0 +1,344 @@
+/* Generates the PostgreSQL server's client authentication file from the user's pg_hba.conf and the rules that
+ * haven needs. */
+#include "resource/database/postgresql/config/settings.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define LINE_SIZE 8192
+#define BLANKS    " \t\r"
+#define ORIGIN    " # line " /* Appended to each of the user's rules, with its original line number. */
+#define MAPS      "# User name maps: " /* Followed by a digest of pg_ident.conf. */
+
+struct rule {
+        char type[32], databases[1024], users[1024], method[64],
+                option[256]; /* `method` and `option` are valid only for a local rule. */
+};
+
+/* Returns the length of a token, which ends at an unquoted space, comma or comment. */
+static size_t token_length(const char *at)
+{
+        size_t n = 0;
+
+        for (bool quoted = false; at[n] != '\0' && (quoted || strchr(" \t,\r#", at[n]) == NULL); n++)
+                quoted ^= at[n] == '"';
+        return n;
+}
+
+static bool is_include(const char *token, size_t n)
+{
+        return (n == 7 && strncmp(token, "include", n) == 0) ||
+               (n == 11 && strncmp(token, "include_dir", n) == 0) ||
+               (n == 17 && strncmp(token, "include_if_exists", n) == 0);
+}
+
+void pg_hba_line(const char *line, const char *directory, char *to, size_t size)
+{
+        bool first = true, file_next = false;
+        size_t n = 0;
+
+        to[0] = '\0';
+        while (*line != '\0' && *line != '#') {
+                size_t blanks = strspn(line, " \t,\r"), length = token_length(line + blanks);
+                const char *token = line + blanks;
+                bool file = file_next || (length > 1 && token[0] == '@');
+                size_t mark = !file_next && file ? 1 : 0, quote = token[mark] == '"' ? 1 : 0;
+
+                n += text_format(to + n, size - n, "%.*s", (int)blanks, line);
+                if (file && token[mark + quote] != '/')
+                        n += text_format(to + n, size - n, "%.*s%s/%.*s", (int)(mark + quote), token,
+                                         directory, (int)(length - mark - quote), token + mark + quote);
+                else
+                        n += text_format(to + n, size - n, "%.*s", (int)length, token);
+                file_next = first && is_include(token, length);
+                first = false;
+                line = token + length;
+        }
+}
+
+/* Copies the next field, which can be a comma-separated list, without its quotes. */
+static void next_field(const char **at, char *to, size_t size)
+{
+        const char *c = *at + strspn(*at, BLANKS);
+        size_t n = 0;
+        char last = ',';
+
+        for (bool quoted = false; *c != '\0' && (quoted || *c != '#'); c++) {
+                bool blank = !quoted && strchr(BLANKS, *c) != NULL;
+
+                if (blank && last != ',')
+                        break;
+                quoted ^= *c == '"';
+                if (!blank)
+                        last = *c;
+                if (!blank && *c != '"' && n + 1 < size)
+                        to[n++] = *c;
+        }
+        to[n] = '\0';
+        *at = c;
+}
+
+static void parse_rule(const char *line, struct rule *r)
+{
+        next_field(&line, r->type, sizeof(r->type));
+        next_field(&line, r->databases, sizeof(r->databases));
+        next_field(&line, r->users, sizeof(r->users));
+        next_field(&line, r->method, sizeof(r->method));
+        next_field(&line, r->option, sizeof(r->option));
+}
+
+/* Copies the next logical line, and adds the number of physical lines to `*number`. From version 14 on, a
+ * trailing backslash continues a line. */
+static bool next_line(const struct data *d, const char **at, unsigned int *number, char to[static LINE_SIZE])
+{
+        bool continues = true;
+        size_t n = 0;
+
+        if (**at == '\0')
+                return false;
+        while (continues) {
+                size_t whole = strcspn(*at, "\n"), length = whole - (whole > 0 && (*at)[whole - 1] == '\r');
+
+                continues = pg_of(d)->place.version >= 14 && length > 0 && (*at)[length - 1] == '\\';
+                n += text_format(to + n, LINE_SIZE - n, "%.*s", (int)(length - continues), *at);
+                *at += whole + ((*at)[whole] == '\n');
+                (*number)++;
+        }
+        return true;
+}
+
+static char *file_path(const struct data *d, const char *setting, const char *fallback,
+                       char to[static PG_PATH])
+{
+        const char *file = pg_conf_value(&pg_of(d)->files.conf, setting, fallback);
+
+        if (file[0] != '/')
+                return pg_path(d, file, to);
+        text_copy(to, PG_PATH, file);
+        return to;
+}
+
+char *pg_hba_path(const struct data *d, char to[static PG_PATH])
+{
+        return file_path(d, "hba_file", "pg_hba.conf", to);
+}
+
+/* Returns a digest of all user name maps. Sets *ret_maps_user if `map` maps the server's operating system
+ * user to the role of the same name. */
+static uint32_t read_maps(const struct data *d, const char *map, bool *ret_maps_user)
+{
+        char path[PG_PATH], line[LINE_SIZE],
+                *text = pg_conf_load(file_path(d, "ident_file", "pg_ident.conf", path));
+        unsigned int number = 0;
+        uint32_t digest = 0;
+        struct rule r;
+
+        *ret_maps_user = false;
+        for (const char *at = text; at != NULL && next_line(d, &at, &number, line);) {
+                parse_rule(line, &r);
+                if (r.type[0] != '\0')
+                        digest = ((digest * 31 + text_id(r.type)) * 31 + text_id(r.databases)) * 31 +
+                                 text_id(r.users);
+                *ret_maps_user |= strcmp(r.type, map) == 0 && strcmp(r.databases, d->settings.user) == 0 &&
+                                  strcmp(r.users, d->settings.user) == 0;
+        }
+        free(text);
+        return digest;
+}
+
+static bool names_user(const struct data *d, const struct rule *r)
+{
+        return text_has_word(r->users, "all") || text_has_word(r->users, d->settings.user);
+}
+
+/* Returns true if the rule could apply to haven-data's local connections. Groups, files and patterns are not
+ * expanded, but assumed to match. */
+static bool may_match(const struct data *d, const struct rule *r)
+{
+        return is_include(r->type, strlen(r->type)) ||
+               (strcmp(r->type, "local") == 0 && strcmp(r->databases, "replication") != 0 &&
+                (names_user(d, r) || strpbrk(r->users, "+@/") != NULL));
+}
+
+static bool admits_haven(const struct data *d, const struct rule *r)
+{
+        bool admits = strcmp(r->method, "peer") == 0 || strcmp(r->method, "ident") == 0;
+
+        if (admits && strncmp(r->option, "map=", 4) == 0)
+                read_maps(d, r->option + 4, &admits);
+        return admits || strcmp(r->method, "trust") == 0;
+}
+
+static void write_replication_rule(const struct data *d, FILE *to, const struct ip *ip)
+{
+        char text[IP_TEXT];
+
+        fprintf(to, "%s replication,postgres,template1 " PG_ROLE " %s/%zu scram-sha-256\n",
+                d->settings.tls == DATA_TLS_PREFER ? "host" : "hostssl", ip_format(ip, text),
+                8 * ip_size(ip));
+}
+
+static bool is_source(const struct data_settings *s, const struct ip *ip)
+{
+        for (size_t i = 0; i < s->sources.count; i++)
+                if (ip_equal(&s->sources.ip[i], ip))
+                        return true;
+        return false;
+}
+
+/* Writes the rules for the replication role. The user can admit that role from further addresses, with a rule
+ * that names only that role. */
+static void write_replication_rules(const struct data *d, FILE *to, const char *at, const char *directory)
+{
+        const struct data_settings *s = &d->settings;
+        char line[LINE_SIZE], copied[LINE_SIZE];
+        unsigned int number = 0;
+        struct rule r;
+        struct ip ip;
+
+        for (size_t i = 0; i < s->sources.count; i++)
+                write_replication_rule(d, to, &s->sources.ip[i]);
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
+                if (s->node[i].name[0] != '\0' && ip_parse(s->node[i].address, &ip) == 0 &&
+                    !is_source(s, &ip))
+                        write_replication_rule(d, to, &ip);
+        if (s->tls != DATA_TLS_PREFER)
+                fputs("hostnossl all,replication " PG_ROLE " all reject\n", to);
+        while (next_line(d, &at, &number, line)) {
+                parse_rule(line, &r);
+                pg_hba_line(line, directory, copied, sizeof(copied));
+                if (strcmp(r.users, PG_ROLE) == 0)
+                        fprintf(to, "%s\n", copied);
+        }
+        fputs("host all,replication " PG_ROLE " all reject\nlocal all,replication " PG_ROLE " reject\n", to);
+}
+
+/* Copies the user's rules, and inserts the rule that lets haven-data connect locally without a password. That
+ * rule goes as late as possible, so that it overrides as little as possible: directly before the first rule
+ * that could lock haven-data out. */
+static void write_user_rules(const struct data *d, FILE *to, const char *at, const char *directory,
+                             struct pg_hba_notes *notes)
+{
+        char line[LINE_SIZE], copied[LINE_SIZE];
+        bool admitted = false;
+        struct rule r;
+
+        for (unsigned int read = 0, number = 1; next_line(d, &at, &read, line); number = read + 1) {
+                parse_rule(line, &r);
+                if (r.type[0] == '\0')
+                        continue;
+                if (notes->demands_tls == 0 && strcmp(r.type, "hostssl") == 0)
+                        notes->demands_tls = number;
+                if (!admitted && may_match(d, &r) && !admits_haven(d, &r)) {
+                        fprintf(to, "local all \"%s\" peer\n", d->settings.user);
+                        admitted = notes->added = true;
+                        notes->hidden = number;
+                }
+                admitted |= may_match(d, &r) && names_user(d, &r) && text_has_word(r.databases, "all");
+                pg_hba_line(line, directory, copied, sizeof(copied));
+                fprintf(to, "%s" ORIGIN "%u\n", copied, number);
+        }
+        if (!admitted)
+                fprintf(to, "local all \"%s\" peer\n", d->settings.user);
+        notes->added |= !admitted;
+}
+
+char *pg_hba_make(const struct data *d, struct pg_hba_notes *ret_notes)
+{
+        char path[PG_PATH], *user = pg_conf_load(pg_hba_path(d, path)), *text = NULL;
+        size_t n;
+        bool ignored;
+
+        *ret_notes = (struct pg_hba_notes){0};
+        if (user == NULL)
+                return NULL;
+        FILE *to = open_memstream(&text, &n);
+        if (to == NULL)
+                abort();
+        fprintf(to, "# Generated by haven from %s. Edit that file instead.\n" MAPS "%08x\n", path,
+                (unsigned int)read_maps(d, "", &ignored));
+        *strrchr(path, '/') = '\0';
+        write_replication_rules(d, to, user, path);
+        write_user_rules(d, to, user, path, ret_notes);
+        free(user);
+        if (fclose(to) != 0)
+                abort();
+        return text;
+}
+
+int pg_hba_write(const struct data *d)
+{
+        struct pg_hba_notes notes;
+        char path[PG_PATH], *text = pg_hba_make(d, &notes);
+        int r = text == NULL ? -errno : pg_conf_store(pg_path(d, PG_HBA_FILE, path), text);
+
+        free(text);
+        return r;
+}
+
+unsigned int pg_hba_origin(const char *text, unsigned int line)
+{
+        for (; line > 1 && text != NULL; line--) {
+                text = strchr(text, '\n');
+                text += text != NULL;
+        }
+        const char *origin = text == NULL ? NULL : memmem(text, strcspn(text, "\n"), ORIGIN, strlen(ORIGIN));
+        return origin == NULL ? 0 : (unsigned int)strtoul(origin + strlen(ORIGIN), NULL, 10);
+}
+
+/* Copies the next of the user's rules with normalized spacing. Returns its line number, or 0 if there are no
+ * more. Rules for physical replication are skipped, because they usually name the other node. */
+static unsigned int next_user_rule(const char **at, char to[static LINE_SIZE])
+{
+        char line[LINE_SIZE], field[1024];
+        struct rule r;
+
+        to[0] = '\0';
+        while (**at != '\0') {
+                size_t length = strcspn(*at, "\n"), n = 0;
+                unsigned int number = pg_hba_origin(*at, 1);
+                const char *rest = line;
+
+                text_format(line, sizeof(line), "%.*s", (int)length, *at);
+                *at += length + ((*at)[length] == '\n');
+                parse_rule(line, &r);
+                if (number == 0 || strcmp(r.databases, "replication") == 0)
+                        continue;
+                do {
+                        next_field(&rest, field, sizeof(field));
+                        n += text_format(to + n, LINE_SIZE - n, "%s ", field);
+                } while (field[0] != '\0');
+                return number;
+        }
+        return 0;
+}
+
+/* The description contains only line numbers, because rules can contain passwords. */
+bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size)
+{
+        const char *our_maps = strstr(ours, MAPS), *their_maps = strstr(theirs, MAPS);
+        char a[LINE_SIZE], b[LINE_SIZE];
+        unsigned int here, there;
+
+        /* An earlier haven release wrote one of the files, so they cannot be compared. */
+        if (our_maps == NULL || their_maps == NULL)
+                return false;
+        do {
+                here = next_user_rule(&ours, a);
+                there = next_user_rule(&theirs, b);
+        } while (here != 0 && strcmp(a, b) == 0);
+        if (here != 0 && there != 0)
+                text_format(to, size, "pg_hba.conf (line %u here, line %u on the primary)", here, there);
+        else if (here != 0 || there != 0)
+                text_format(to, size, "pg_hba.conf (line %u is only %s)", here + there,
+                            here != 0 ? "here" : "on the primary");
+        else if (strncmp(our_maps, their_maps, strlen(MAPS) + 8) != 0)
+                text_copy(to, size, "pg_ident.conf");
+        else
+                return false;
+        return true;
+}

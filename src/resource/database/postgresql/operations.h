@@ -1,0 +1,15 @@
+/* PostgreSQL's implementation of the `haven database` operations that operation.h defines. */
+#pragma once
+
+#include "resource/database/operation.h"
+
+extern const struct data_operations pg_operations;
+
+/* The rebuild_* functions of struct data_operations (replication/rebuild.c). */
+bool pg_rebuild_begin(struct data *d, bool accept_loss);
+enum data_step pg_rebuild_prepare(struct data *d);
+bool pg_rebuild_is_done(struct data *d);
+bool pg_rebuild_cancel(struct data *d);
+
+/* The adopt() function of struct data_operations (adopt.c). */
+enum data_step pg_adopt(struct data *d);

@@ -1,0 +1,40 @@
+/* Keeps a PostgreSQL replica from connecting to the primary until its WAL is known to be a prefix of the
+ * primary's.
+ *
+ * PostgreSQL identifies WAL by timeline number and position. A primary that was restored from a backup can
+ * reuse both for different WAL. A replica would stream that WAL without an error and count as synchronous,
+ * although it has different data.
+ *
+ * The WAL must be compared (divergence.c) after each start of the server, and in each new epoch. There are two
+ * exceptions: data that has just been copied or rewound, and a running replica that is in the synchronous set
+ * of the new epoch. Because of the second exception, the comparison does not delay a failover.
+ *
+ * A server that cannot finish starting without more WAL may connect before the comparison. An asynchronous
+ * replica may keep its existing connection until the comparison. */
+#pragma once
+
+#include "resource/database/engine.h"
+
+/* Resets the state for a new server process. Call this before the configuration for a start is written. */
+void pg_history_before_start(const struct data *d);
+/* Updates the record of whether the WAL still has to be compared. Call this in each step of a replica, both
+ * while its server starts and while it runs. */
+void pg_history_keep(struct data *d);
+/* Returns true if the WAL must be compared with the primary's. */
+bool pg_history_is_due(const struct data *d);
+/* Returns true if the server must not be connected to the primary. May be called only if there is a
+ * primary. */
+bool pg_history_blocks_connection(const struct data *d);
+/* Returns true if all local WAL had been replayed at the last look. Until then, a difference may lie in the
+ * part that is not replayed yet. */
+bool pg_history_is_replayed(struct data *d);
+/* Records that the comparison has found no difference. */
+void pg_history_accept(const struct data *d);
+
+/* Writes the role file for a standby that has not accepted connections yet (config/settings.c). Returns false and
+ * sets the status text on failure. */
+bool pg_role_file_write(struct data *d);
+
+/* Returns true if pg_wal has the segment after the one that is being replayed, or if that is unknown
+ * (divergence.c). */
+bool pg_has_next_segment(struct data *d);

@@ -1,0 +1,142 @@
+/* Probes the PostgreSQL server for hangs, and terminates the sessions that block replay or a shutdown. */
+#include "resource/database/postgresql/sessions.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "resource/database/postgresql/postgresql_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define ENDLESS_MS INT32_MAX
+#define FIRST_MS   2000 /* Timeout of the probe's first connection attempt. */
+#define TITLE_MAX  512
+
+static bool read_title(pid_t pid, char title[static TITLE_MAX])
+{
+        char path[64];
+
+        text_format(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd == -1)
+                return false;
+        ssize_t n = read(fd, title, TITLE_MAX - 1);
+        close(fd);
+        title[n > 0 ? n : 0] = '\0';
+        return n > 0;
+}
+
+/* Returns the server's child processes for next_child(). The list is valid until the next call. */
+static char *list_children(struct data *d)
+{
+        static char children[1 << 17];
+        pid_t server = pg_of(d)->running.pid;
+        char path[64];
+
+        text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)server, (int)server);
+        ssize_t n = file_read(path, children, sizeof(children) - 1);
+        children[n > 0 ? n : 0] = '\0';
+        return children;
+}
+
+/* Returns the next child in the list and reads its process title. Returns 0 at the end of the list. */
+static pid_t next_child(char **list, char title[static TITLE_MAX])
+{
+        for (const char *word; (word = strsep(list, " ")) != NULL;) {
+                pid_t child = (pid_t)strtol(word, NULL, 10);
+
+                if (child > 1 && read_title(child, title))
+                        return child;
+        }
+        return 0;
+}
+
+/* Returns true if a new session is waiting for a lock. A lock on a system catalog, which VACUUM FULL or
+ * REINDEX takes, blocks new sessions before any timeout applies. */
+static bool are_new_sessions_locked_out(struct data *d)
+{
+        char title[TITLE_MAX], *children = list_children(d);
+
+        while (next_child(&children, title) != 0)
+                if (strstr(title, "[local] startup waiting") != NULL ||
+                    strstr(title, "[local] authentication waiting") != NULL)
+                        return true;
+        return false;
+}
+
+/* A probe that waits for a lock of another session must not count as a hang. The statement timeout turns such
+ * a wait into an error, which counts as a response. The search path is set explicitly because the probe runs
+ * as a superuser, and the owner of the database could otherwise choose which functions it calls. */
+bool pg_probe(struct data *d)
+{
+        const struct pg *pg = pg_of(d);
+        char port[16], why[DATA_TEXT];
+        const struct pg_option options[] = {{"host", pg->running.socket},
+                                            {"port", port},
+                                            {"user", d->settings.user},
+                                            {"dbname", pg->conn != NULL ? PQdb(pg->conn) : "postgres"},
+                                            {"application_name", "haven"},
+                                            {"options", "-c search_path=pg_catalog -c statement_timeout=1s"},
+                                            {NULL, NULL}};
+        uint64_t began = data_now_ms();
+
+        pg_interrupt_by(-1);
+        text_format(port, sizeof(port), "%u", pg->running.port);
+        if (are_new_sessions_locked_out(
+                    d)) /* Each attempt would occupy a connection slot until the lock is released. */
+                return true;
+        PGconn *conn = pg_connect(options, FIRST_MS, why, sizeof(why));
+        if (conn == NULL && data_now_ms() >= began + FIRST_MS) {
+                if (are_new_sessions_locked_out(d))
+                        return true;
+                conn = pg_connect(options, ENDLESS_MS, why, sizeof(why));
+        }
+        if (conn == NULL)
+                return strcmp(why, strerror(EAGAIN)) != 0;
+        (void)pg_do(conn, ENDLESS_MS, "select count(*) from pg_catalog.pg_stat_activity");
+        PQfinish(conn);
+        return true;
+}
+
+/* Replay waits for conflicting queries for up to max_standby_streaming_delay, even after a promotion request,
+ * so their sessions are terminated. For a lock conflict, only the sessions that hold the lock are terminated.
+ * For any other conflict, the server does not show the cause, so all sessions that have a snapshot are
+ * terminated. */
+unsigned pg_unblock(struct data *d)
+{
+        static const char sql[] =
+                "select pg_terminate_backend(a.pid) from pg_stat_activity a, pg_stat_activity s "
+                "where s.backend_type = 'startup' and a.backend_type = 'client backend' and a.pid <> pg_backend_pid() "
+                "and case when s.wait_event_type = 'Lock' then a.pid in "
+                "(select h.pid from pg_locks w join pg_locks h using (locktype, database, relation) "
+                "where w.pid = s.pid and not w.granted and h.granted) "
+                "else (lower(s.wait_event_type) in ('bufferpin', 'buffer') or s.wait_event like 'RecoveryConflict%') "
+                "and a.backend_xmin is not null end";
+        const struct pg *pg = pg_of(d);
+
+        if (!pg->seen.up || d->seen.applied >= d->seen.received)
+                return 0;
+        PGresult *rows = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
+        unsigned ended = (unsigned)PQntuples(rows);
+        PQclear(rows);
+        return ended;
+}
+
+/* The server no longer accepts connections, so the senders are found by their process titles: "postgres:
+ * 15/main: walsender USER DATABASE HOST(PORT) ...". */
+void pg_end_foreign_senders(struct data *d)
+{
+        char title[TITLE_MAX], *children = list_children(d);
+
+        for (pid_t child; (child = next_child(&children, title)) != 0;) {
+                const char *sender = strstr(title, ": walsender ");
+                if (sender == NULL || strstr(sender, " " PG_ROLE " ") != NULL || kill(child, SIGTERM) == -1)
+                        continue;
+                data_event(d, "ended a replication connection that delayed the shutdown: walsender %s",
+                           sender + strlen(": walsender "));
+        }
+}

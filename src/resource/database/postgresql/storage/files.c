@@ -1,0 +1,125 @@
+/* Durable file operations in and next to the PostgreSQL data directory. Functions that return int return 0 or
+ * a negative errno. */
+#include "resource/database/postgresql/postgresql_internal.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Offsets in global/pg_control. They are the same in all supported versions. */
+#define CONTROL_STATE      16
+#define CONTROL_CHECKPOINT 32
+
+char *pg_path(const struct data *d, const char *file, char to[static PG_PATH])
+{
+        text_format(to, PG_PATH, "%s/%s", d->settings.data, file);
+        return to;
+}
+
+char *pg_beside(const struct data *d, const char *suffix, char to[static PG_PATH])
+{
+        text_copy(to, DATA_PATH, d->settings.data);
+        size_t n = strlen(to);
+        while (n > 1 && to[n - 1] == '/')
+                n--;
+        text_format(to + n, PG_PATH - n, ".%s", suffix);
+        return to;
+}
+
+char *pg_outside(const struct data *d, const char *suffix, char to[static PG_PATH])
+{
+        char parent[PG_PATH];
+
+        text_copy(parent, sizeof(parent), pg_beside(d, suffix, to));
+        strrchr(parent, '/')[1] = '\0';
+        if (access(to, F_OK) == -1 && access(parent, W_OK | X_OK) == -1)
+                text_format(to, PG_PATH, "%.*s/%s",
+                            (int)(strrchr(d->settings.memory, '/') - d->settings.memory), d->settings.memory,
+                            suffix);
+        return to;
+}
+
+bool pg_is_absent(const char *path)
+{
+        return access(path, F_OK) == -1 && errno == ENOENT;
+}
+
+int pg_sync(const char *path)
+{
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        int r = fd == -1 || fsync(fd) == -1 ? -errno : 0;
+
+        if (fd != -1)
+                close(fd);
+        return r;
+}
+
+int pg_sync_parent(const char *path)
+{
+        char parent[PG_PATH];
+
+        text_copy(parent, sizeof(parent), path);
+        strrchr(parent, '/')[1] = '\0';
+        return pg_sync(parent);
+}
+
+int pg_touch(const char *path)
+{
+        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+        if (fd == -1)
+                return -errno;
+        int r = fsync(fd) == -1 ? -errno : 0;
+        close(fd);
+        return r != 0 ? r : pg_sync_parent(path);
+}
+
+int pg_make_directory(const char *path)
+{
+        if (mkdir(path, 0700) == -1)
+                return errno == EEXIST ? 0 : -errno;
+        return pg_sync_parent(path);
+}
+
+int pg_copy_file(const char *from, const char *to)
+{
+        char partial[PG_PATH + 8];
+        ssize_t n = -1;
+        int in = open(from, O_RDONLY | O_CLOEXEC);
+
+        if (in == -1)
+                return -errno;
+        text_format(partial, sizeof(partial), "%s.new", to);
+        int out = open(partial, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        while (out != -1 && (n = sendfile(out, in, NULL, 1 << 24)) > 0)
+                ;
+        int r = n == -1 || fsync(out) == -1 || rename(partial, to) == -1 ? -errno : 0;
+        close(in);
+        if (out != -1)
+                close(out);
+        if (r != 0)
+                (void)unlink(partial);
+        return r != 0 ? r : pg_sync_parent(to);
+}
+
+int pg_state_read(const struct data *d, uint32_t *ret_state, uint64_t *ret_checkpoint)
+{
+        char path[PG_PATH], head[CONTROL_CHECKPOINT + sizeof(*ret_checkpoint)];
+        int fd = open(pg_path(d, "global/pg_control", path), O_RDONLY | O_CLOEXEC);
+
+        if (fd == -1)
+                return -errno;
+        ssize_t n = pread(fd, head, sizeof(head), 0);
+        close(fd);
+        if (n != sizeof(head))
+                return -EIO;
+        memcpy(ret_state, head + CONTROL_STATE, sizeof(*ret_state));
+        memcpy(ret_checkpoint, head + CONTROL_CHECKPOINT, sizeof(*ret_checkpoint));
+        return 0;
+}

@@ -1,0 +1,130 @@
+/* Reads PostgreSQL's WAL segment files and timeline history files. */
+#include "resource/database/postgresql/postgresql_internal.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NAME_LENGTH  24 /* 8 hexadecimal digits for the timeline and 16 for the segment number. */
+#define PAGE_ADDRESS 8  /* Offset of a page's own WAL position in its header. */
+#define PAGE_SIZE_AT 36 /* Offset of the page size in the header of a segment's first page. */
+#define PAGE_MAX     65536
+
+struct timeline_end {
+        uint32_t timeline;
+        uint64_t position;
+};
+
+/* Returns true if the page at `offset` holds WAL for `position`. An unused page of a recycled segment still
+ * has an earlier position. */
+static bool page_is_at(int fd, uint64_t offset, uint64_t position)
+{
+        uint64_t address;
+
+        return pread(fd, &address, sizeof(address), (off_t)(offset + PAGE_ADDRESS)) == sizeof(address) &&
+               address == position;
+}
+
+bool pg_wal_segment(const char *directory, const char *name, struct pg_segment *ret_segment)
+{
+        char path[PG_PATH];
+        unsigned int timeline, high, low;
+        struct stat st;
+
+        if (strlen(name) != NAME_LENGTH || strspn(name, "0123456789ABCDEF") != NAME_LENGTH ||
+            sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3)
+                return false;
+        text_format(path, sizeof(path), "%s/%s", directory, name);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd == -1)
+                return false;
+        uint64_t size = fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
+        *ret_segment = (struct pg_segment){
+                .timeline = timeline, .start = ((uint64_t)high << 32) + low * size, .size = size};
+        bool used = size != 0 && page_is_at(fd, 0, ret_segment->start);
+        close(fd);
+        return used;
+}
+
+bool pg_wal_is_complete(const char *directory, const char *name)
+{
+        struct pg_segment segment;
+        char next[NAME_LENGTH + 1];
+
+        if (!pg_wal_segment(directory, name, &segment))
+                return false;
+        uint64_t end = segment.start + segment.size;
+        text_format(next, sizeof(next), "%08X%08X%08X", segment.timeline, (unsigned int)(end >> 32),
+                    (unsigned int)((end & UINT32_MAX) / segment.size));
+        return pg_wal_segment(directory, next, &segment);
+}
+
+static int copy_pages(int in, int out, const struct pg_segment *segment, uint64_t from)
+{
+        static char page[PAGE_MAX];
+        uint32_t size = 0;
+
+        if (pread(in, &size, sizeof(size), PAGE_SIZE_AT) != sizeof(size) || size == 0 || size > PAGE_MAX)
+                return -EBADMSG;
+        for (uint64_t at = 0; at < segment->size; at += size) {
+                /* Always copy the first page, because tools read the segment size from it. */
+                if (at != 0 &&
+                    (segment->start + at + size <= from || !page_is_at(in, at, segment->start + at)))
+                        continue;
+                errno = ENOSPC; /* The error to report for a short write. */
+                if (pread(in, page, size, (off_t)at) != (ssize_t)size ||
+                    pwrite(out, page, size, (off_t)at) != (ssize_t)size)
+                        return -errno;
+        }
+        return ftruncate(out, (off_t)segment->size) == -1 || fsync(out) == -1 ? -errno : 0;
+}
+
+int pg_wal_copy_from(const char *source, const struct pg_segment *segment, uint64_t from, const char *target)
+{
+        int in = open(source, O_RDONLY | O_CLOEXEC);
+
+        if (in == -1)
+                return -errno;
+        int out = open(target, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        int r = out == -1 ? -errno : copy_pages(in, out, segment, from);
+        if (out != -1)
+                close(out);
+        close(in);
+        return r;
+}
+
+/* Reads the next line of a history file: a timeline, the position at which it ended, and a reason. After the last
+ * line, it returns the history's own timeline, which has not ended. */
+static struct timeline_end next_switch(const char **history, uint32_t own)
+{
+        unsigned int number, high, low;
+
+        while (**history != '\0') {
+                const char *line = *history + strspn(*history, " \t\n");
+
+                *history = line + strcspn(line, "\n");
+                if (sscanf(line, "%u %X/%X", &number, &high, &low) == 3)
+                        return (struct timeline_end){number, (uint64_t)high << 32 | low};
+        }
+        return (struct timeline_end){own, UINT64_MAX};
+}
+
+uint64_t pg_history_fork(const char *ours, uint32_t our_timeline, const char *theirs, uint32_t their_timeline)
+{
+        for (uint64_t common = 0;;) {
+                struct timeline_end a = next_switch(&ours, our_timeline),
+                                    b = next_switch(&theirs, their_timeline);
+
+                if (a.timeline != b.timeline)
+                        return common;
+                common = a.position < b.position ? a.position : b.position;
+                if (a.position != b.position || common == UINT64_MAX)
+                        return common;
+        }
+}

@@ -1,0 +1,453 @@
+/* Archives the WAL that a PostgreSQL primary had not archived when it stopped.
+ *
+ * With archive_mode = on, such segments would never reach the archive. The former primary restarts as a
+ * standby, which archives nothing and recycles them, and the next primary considers them archived already.
+ * haven-data therefore keeps them in a subdirectory of pg_wal (the "spool"), and runs archive_command for
+ * them itself.
+ *
+ * If the server is promoted again, its own archiver takes over the segments that are still in pg_wal. A
+ * rewind or a new copy replaces pg_wal, so the spooled files are moved out of the data directory in the
+ * meantime. */
+#include "resource/database/postgresql/postgresql_internal.h"
+
+#include "base/text.h"
+#include "resource/database/error_text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SPOOL                                                                                                \
+        "pg_wal/pgsql_tmp.haven-unarchived" /* pg_rewind does not copy names with this prefix from its source. */
+#define OUTSIDE  "haven-unarchived"
+#define STATUS   "pg_wal/archive_status"
+#define READY    ".ready"
+#define RETRY_MS 2000
+/* Delay before warning that the former primary is missing. In a switchover, it returns sooner than this. */
+#define RETURN_MS  10000
+#define COMMAND_MS 20000
+
+static char *path_in(const struct data *d, const char *directory, const char *name, const char *suffix,
+                     char to[static PG_PATH])
+{
+        text_format(to, PG_PATH, "%s/%s/%s%s", d->settings.data, directory, name, suffix);
+        return to;
+}
+
+/* Returns true for a WAL segment, or a .partial, .backup or .history file. Such a name is safe in a shell
+ * command. */
+static bool is_wal_file(const char *name)
+{
+        size_t n = strlen(name);
+
+        return n < PG_WAL_NAME && strspn(name, "0123456789ABCDEF") >= 8 &&
+               strspn(name, "0123456789ABCDEF.abcdefghijklmnopqrstuvwxyz") == n &&
+               strcmp(name + n - 4, ".new") != 0;
+}
+
+/* Returns the number of WAL files in a directory, and stores the first name after `after` in `ret_name` (""
+ * if there is none). */
+static unsigned int find_next(const char *directory, const char *after, char ret_name[static PG_WAL_NAME])
+{
+        DIR *dir = opendir(directory);
+        const struct dirent *entry;
+        unsigned int count = 0;
+
+        ret_name[0] = '\0';
+        while (dir != NULL && (entry = readdir(dir)) != NULL) {
+                if (!is_wal_file(entry->d_name))
+                        continue;
+                count++;
+                if (strcmp(entry->d_name, after) > 0 &&
+                    (ret_name[0] == '\0' || strcmp(entry->d_name, ret_name) < 0))
+                        text_copy(ret_name, PG_WAL_NAME, entry->d_name);
+        }
+        if (dir != NULL)
+                closedir(dir);
+        return count;
+}
+
+static bool has_status(const struct data *d, const char *name, const char *suffix)
+{
+        char path[PG_PATH];
+
+        return !pg_is_absent(path_in(d, STATUS, name, suffix, path));
+}
+
+static void mark_archived(const struct data *d, const char *name)
+{
+        char ready[PG_PATH], done[PG_PATH];
+
+        if (rename(path_in(d, STATUS, name, READY, ready), path_in(d, STATUS, name, ".done", done)) == 0)
+                (void)pg_sync_parent(done);
+}
+
+/* Adds a WAL file to the spool, as a hard link if `by_link` is set and otherwise as a copy. A link is safe
+ * only if the server will not recycle the segment, which would overwrite it.
+ *
+ * Returns 0 or a negative errno. Without `by_link`, returns 1 after it has copied a file; copying is slow, so
+ * the caller should continue in a later iteration. */
+static int spool_file(const struct data *d, const char *name, bool by_link)
+{
+        char from[PG_PATH], to[PG_PATH];
+
+        if (!pg_is_absent(path_in(d, SPOOL, name, "", to)))
+                return 0;
+        int r = pg_make_directory(pg_path(d, SPOOL, from));
+        if (r != 0)
+                return r;
+        path_in(d, "pg_wal", name, "", from);
+        if (by_link && link(from, to) == 0)
+                return 0;
+        r = pg_copy_file(from, to);
+        return r != 0 ? r : !by_link;
+}
+
+/* Spools the unarchived files. PostgreSQL does not sync its .ready files, so after a crash, a complete
+ * segment without any status also counts as unarchived. */
+static int spool(const struct data *d, bool by_link, bool crashed)
+{
+        char wal[PG_PATH];
+        DIR *dir = opendir(pg_path(d, "pg_wal", wal));
+        const struct dirent *entry;
+        int r = 0;
+
+        if (dir == NULL)
+                return -errno;
+        while (r == 0 && (entry = readdir(dir)) != NULL) {
+                const char *name = entry->d_name;
+
+                if (!is_wal_file(name) || has_status(d, name, ".done"))
+                        continue;
+                if (has_status(d, name, READY) || (crashed && pg_wal_is_complete(wal, name)))
+                        r = spool_file(d, name, by_link);
+        }
+        closedir(dir);
+        if (r == 0 && !pg_is_absent(pg_path(d, SPOOL, wal)))
+                r = pg_sync(wal);
+        return r;
+}
+
+/* Moves the first WAL file from the directory `from` to `to`. Returns 1 if a file was moved, 0 if there is
+ * none, or a negative errno. A file that shares its inode with a segment in pg_wal is copied, because
+ * pg_rewind overwrites segments in place. */
+static int move_one(const char *from, const char *to)
+{
+        char name[PG_WAL_NAME], source[PG_PATH], target[PG_PATH];
+        struct stat st;
+
+        if (find_next(from, "", name) == 0)
+                return rmdir(from) == 0 || errno == ENOENT || errno == ENOTEMPTY ? 0 : -errno;
+        text_format(source, sizeof(source), "%s/%s", from, name);
+        text_format(target, sizeof(target), "%s/%s", to, name);
+        int r = pg_make_directory(to);
+        if (r != 0)
+                return r;
+        if (stat(source, &st) == 0 && st.st_nlink == 1 && rename(source, target) == 0)
+                r = pg_sync(to);
+        else if ((r = pg_copy_file(source, target)) == 0 && unlink(source) == -1)
+                r = -errno;
+        return r != 0 ? r : 1;
+}
+
+static void report_failure(struct data *d, int r)
+{
+        data_text(d, "cannot preserve the WAL files that %s/%s lists as not archived yet: %s",
+                  d->settings.data, STATUS, data_error_text(-r));
+}
+
+bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any)
+{
+        char path[PG_PATH], name[PG_WAL_NAME];
+        enum pg_archive_mode mode = pg_of(d)->archive.mode;
+        bool crashed = state == PG_IN_PRODUCTION && pg_is_absent(pg_path(d, "backup_label", path));
+        int r = mode == PG_ARCHIVE_ON ? spool(d, true, crashed) : 0;
+
+        if (r != 0)
+                report_failure(d, r);
+        *ret_any = find_next(pg_path(d, SPOOL, path), "", name) > 0;
+        return r == 0;
+}
+
+/* An interrupted command may leave a partial file in the archive, so the command gets time to finish. */
+bool pg_archive_is_idle(struct data *d)
+{
+        if (d->side.pid != 0 && data_now_ms() > pg_of(d)->archive.began + COMMAND_MS)
+                data_side_end(d);
+        return d->side.pid == 0;
+}
+
+static void collect_command(struct data *d)
+{
+        struct pg_archive *a = &pg_of(d)->archive;
+        char path[PG_PATH];
+
+        if (d->side.pid != 0 || d->side.name == NULL)
+                return;
+        if (WIFEXITED(d->side.status) && WEXITSTATUS(d->side.status) == 0) {
+                mark_archived(d, a->name);
+                if (unlink(path_in(d, SPOOL, a->name, "", path)) == 0)
+                        (void)pg_sync_parent(path);
+                a->error[0] = '\0';
+        } else {
+                text_format(a->error, sizeof(a->error), "archive_command failed for %s%s%.60s", a->name,
+                            d->side.said[0] == '\0' ? "" : ": ", d->side.said);
+                a->due = data_now_ms() + RETRY_MS;
+        }
+        d->side.name = NULL;
+}
+
+static bool is_in_conflict(const struct data *d, const char *name)
+{
+        char timeline[9];
+
+        text_format(timeline, sizeof(timeline), "%08X", (unsigned int)pg_of(d)->archive.conflict);
+        return pg_of(d)->archive.conflict != 0 && strncmp(name, timeline, 8) >= 0;
+}
+
+enum data_step pg_archive_move_out(struct data *d)
+{
+        char from[PG_PATH], to[PG_PATH], name[PG_WAL_NAME];
+
+        if (!pg_archive_is_idle(d))
+                return DATA_AGAIN;
+        collect_command(d);
+        /* The WAL of a server that ran outside haven does not belong in the archive. It is kept with its data
+         * directory. */
+        if (pg_is_absent(pg_path(d, STATUS, from)) || pg_is_foreign(d))
+                return DATA_DONE;
+        /* Spool any remaining files, except after an interrupted rewind. The .ready files may then have come
+         * from the primary that pg_rewind was copying from. */
+        int r = pg_of(d)->archive.mode == PG_ARCHIVE_OFF || pg_of(d)->replacing ? 0 : spool(d, true, false);
+        if (r == 0 && find_next(pg_path(d, SPOOL, from), "", name) > 0) {
+                /* The primary uses this file's timeline number for different WAL, so neither this file nor
+                 * the later ones may be archived. They stay in the old data directory. */
+                if (is_in_conflict(d, name))
+                        return DATA_DONE;
+                mark_archived(d, name); /* Keeps the file from being spooled again. */
+        }
+        if (r == 0)
+                r = move_one(from, pg_outside(d, OUTSIDE, to));
+        if (r < 0)
+                report_failure(d, r);
+        return r < 0 ? DATA_FAILED : r > 0 ? DATA_AGAIN : DATA_DONE;
+}
+
+void pg_archive_rewound(const struct data *d)
+{
+        char path[PG_PATH];
+        DIR *dir = pg_of(d)->archive.mode == PG_ARCHIVE_ALWAYS ? NULL : opendir(pg_path(d, "pg_wal", path));
+        const struct dirent *entry;
+
+        while (dir != NULL && (entry = readdir(dir)) != NULL)
+                if (is_wal_file(entry->d_name))
+                        mark_archived(d, entry->d_name);
+        if (dir != NULL)
+                closedir(dir);
+}
+
+/* Passes a spooled file to the server's archiver, which takes any file that has a .ready status. */
+static bool make_ready(const struct data *d, const char *name)
+{
+        char from[PG_PATH], to[PG_PATH];
+
+        if (link(path_in(d, SPOOL, name, "", from), path_in(d, "pg_wal", name, "", to)) == 0) {
+                if (pg_sync_parent(to) != 0)
+                        return false;
+        } else if (errno != EEXIST) {
+                return false;
+        }
+        if (has_status(d, name, READY))
+                return true;
+        (void)unlink(path_in(d, STATUS, name, ".done", to));
+        return pg_touch(path_in(d, STATUS, name, READY, to)) == 0;
+}
+
+/* Nothing is synced, because that would delay the promotion. A file that reappears in the spool after a crash
+ * does no harm. */
+void pg_archive_hand_back(const struct data *d)
+{
+        char directory[PG_PATH], path[PG_PATH];
+        DIR *dir = pg_of(d)->archive.mode == PG_ARCHIVE_OFF ? NULL : opendir(pg_path(d, SPOOL, directory));
+        const struct dirent *entry;
+
+        if (dir == NULL)
+                return;
+        while ((entry = readdir(dir)) != NULL) {
+                const char *name = entry->d_name;
+
+                if (d->side.name != NULL && strcmp(name, pg_of(d)->archive.name) == 0)
+                        /* haven's own archive_command is working on this file, so keep the server's archiver
+                         * away from it. The file stays in the spool if the command fails. */
+                        mark_archived(d, name);
+                else if (is_wal_file(name) && access(path_in(d, STATUS, name, READY, path), F_OK) == 0 &&
+                         access(path_in(d, "pg_wal", name, "", path), F_OK) == 0)
+                        (void)unlink(path_in(d, SPOOL, name, "", path));
+        }
+        closedir(dir);
+}
+
+/* Handles a spooled file when there is no archive_command that haven could run, for example because the
+ * server uses an archive_library. A primary passes the file to its own archiver. Otherwise the operator is
+ * asked to archive the file. */
+static void archive_without_command(struct data *d)
+{
+        struct pg *pg = pg_of(d);
+        char path[PG_PATH];
+
+        if (!pg->seen.recovery && pg->archive.mode != PG_ARCHIVE_OFF && make_ready(d, pg->archive.name)) {
+                (void)unlink(path_in(d, SPOOL, pg->archive.name, "", path));
+                pg->archive.due = 0;
+                return;
+        }
+        text_copy(
+                pg->archive.error, sizeof(pg->archive.error),
+                "PostgreSQL has no active archive_command; copy these WAL files to your archive manually, then delete them");
+}
+
+void pg_archive_expand(const char *command, const char *name, char *to, size_t size)
+{
+        size_t n = 0;
+
+        to[0] = '\0';
+        for (const char *c = command; *c != '\0'; c++) {
+                if (c[0] == '%' && c[1] == 'p')
+                        n += text_format(to + n, size - n, "%s/%s", SPOOL, name);
+                else if (c[0] == '%' && c[1] == 'f')
+                        n += text_format(to + n, size - n, "%s", name);
+                else if (n + 1 < size)
+                        n += (size_t)snprintf(to + n, size - n, "%c", *c);
+                if (c[0] == '%' && (c[1] == 'p' || c[1] == 'f' || c[1] == '%'))
+                        c++;
+        }
+}
+
+/* Runs archive_command as the server would: with the shell, in the data directory. */
+static void begin_command(struct data *d)
+{
+        static char command[8192];
+        struct pg_archive *a = &pg_of(d)->archive;
+        PGresult *r = pg_ask(
+                pg_of(d)->conn, DATA_PATIENCE_MS,
+                "select current_setting('archive_command'), current_setting('archive_mode') = 'off' or "
+                "coalesce(current_setting('archive_library', true), '') <> ''",
+                0, NULL, NULL);
+        char *argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char[]){"cd \"$0\" && exec /bin/sh -c \"$1\""},
+                        d->settings.data,    command,        NULL};
+        int error = 0;
+
+        pg_archive_expand(pg_value(r, 0, 0), a->name, command, sizeof(command));
+        a->due = data_now_ms() + RETRY_MS;
+        if (r != NULL && (command[0] == '\0' || pg_value(r, 0, 1)[0] == 't'))
+                archive_without_command(d);
+        else if (r != NULL)
+                error = strlen(command) == sizeof(command) - 1 ? -E2BIG : data_side_start(d, "archive", argv);
+        if (error != 0)
+                text_format(a->error, sizeof(a->error), "cannot run archive_command: %s", strerror(-error));
+        a->began = data_now_ms();
+        if (d->side.pid != 0)
+                a->due = 0;
+        PQclear(r);
+}
+
+/* Archives the next spooled file and updates the warning. A file that fails does not hold up the later ones,
+ * because it may already be in the archive, and some commands refuse duplicates. */
+static void archive_spooled(struct data *d, unsigned int outside, bool may_begin)
+{
+        struct pg_archive *a = &pg_of(d)->archive;
+        char path[PG_PATH], next[PG_WAL_NAME];
+        unsigned int count = find_next(pg_path(d, SPOOL, path), a->name, next);
+
+        a->spooled = count + outside > 0;
+        if (!a->spooled) {
+                if (pg_of(d)->warning[PG_WARN_ARCHIVE][0] != '\0' && rmdir(path) == 0)
+                        data_event(
+                                d,
+                                "all WAL files left over from this node's time as the primary have now been archived");
+                pg_warn_clear(d, PG_WARN_ARCHIVE);
+                a->error[0] = '\0';
+                return;
+        }
+        if (count > 0 && may_begin && d->side.pid == 0 && data_now_ms() >= a->due) {
+                if (next[0] == '\0')
+                        find_next(path, "", next);
+                text_copy(a->name, sizeof(a->name), next);
+                begin_command(d);
+        }
+        if (count == 0)
+                pg_outside(d, OUTSIDE, path);
+        pg_warn(d, PG_WARN_ARCHIVE, "WAL files not archived yet: %u (kept in %s)%s%s", count + outside, path,
+                a->error[0] == '\0' ? "" : "; ", a->error);
+}
+
+/* Warns if the primary's archiver is failing, because only this node can archive those files. */
+static void report_on_primary(struct data *d)
+{
+        PGresult *r = pg_ask(
+                pg_of(d)->conn, DATA_PATIENCE_MS,
+                "select last_failed_wal from pg_stat_archiver where current_setting('archive_mode') <> 'off' "
+                "and last_failed_time > coalesce(last_archived_time, '-infinity')",
+                0, NULL, NULL);
+
+        if (PQntuples(r) == 1 && has_status(d, pg_value(r, 0, 0), READY))
+                pg_warn(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s for the error",
+                        pg_value(r, 0, 0), pg_of(d)->place.log);
+        else if (r != NULL)
+                pg_warn_clear(d, PG_WARN_ARCHIVE);
+        PQclear(r);
+}
+
+/* Warns of a possible gap in the archive while the former primary is down. Nothing on this node shows how far
+ * that node had archived. */
+static void report_former_primary(struct data *d)
+{
+        struct pg_archive *a = &pg_of(d)->archive;
+
+        if (d->is.answers & a->former || a->mode != PG_ARCHIVE_ON)
+                a->former = 0;
+        if (a->former == 0 || pg_of(d)->seen.recovery)
+                pg_warn_clear(d, PG_WARN_FORMER);
+        else if (data_now_ms() > a->former_due)
+                pg_warn(d, PG_WARN_FORMER,
+                        "the WAL archive might have a gap until the former primary %s returns; if that node does not return, take a new base backup",
+                        d->settings.node[__builtin_ctzll(a->former)].name);
+}
+
+void pg_archive_look(struct data *d, bool thorough)
+{
+        struct pg *pg = pg_of(d);
+        char outside[PG_PATH], path[PG_PATH], name[PG_WAL_NAME];
+        bool leaving = pg->needs_clone || pg->diverged || pg->swapping;
+
+        if (pg->seen.streams && pg_has_owner(d))
+                pg->archive.former = UINT64_C(1) << d->want.owner;
+        if (pg->seen.recovery)
+                pg->archive.former_due = data_now_ms() + RETURN_MS;
+        report_former_primary(d);
+        collect_command(d);
+        pg_outside(d, OUTSIDE, outside);
+        if (!leaving && !pg_is_absent(outside))
+                (void)move_one(outside, pg_path(d, SPOOL, path));
+        if (!pg->seen.recovery) {
+                if (pg->archive.spooled || find_next(pg_path(d, SPOOL, path), "", name) > 0)
+                        archive_spooled(d, 0, true);
+                else if (thorough)
+                        report_on_primary(d);
+                return;
+        }
+        if (d->leading)
+                return;
+        /* Spool unarchived files while the standby runs, too. After one of its processes has crashed, a
+         * primary restarts as a standby by itself, so haven had no chance to spool them before the start. */
+        if (pg->archive.mode == PG_ARCHIVE_ON && (thorough || pg->archive.copying))
+                pg->archive.copying = spool(d, false, false) > 0;
+        /* A former primary must not archive until its history has been compared with the new primary's
+         * (PG_MARK_PROMOTED). Its files could have the same names as different files of the new primary. */
+        archive_spooled(d, find_next(outside, "", name),
+                        d->want.goal == DATA_FOLLOW && !leaving && !pg_is_foreign(d) &&
+                                !pg_has_mark(d, PG_MARK_PROMOTED));
+}

@@ -1,0 +1,247 @@
+/* Starts and reaps the child processes of haven-data: the background jobs and the database server. */
+#include "resource/database/process.h"
+
+#include "base/clock.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/close_range.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define GRACE_MS        5000
+#define ENVIRONMENT_MAX 64
+#define OOM_PROTECTED   "-900"
+
+uint64_t data_now_ms(void)
+{
+        return (uint64_t)clock_now_ms(CLOCK_BOOTTIME);
+}
+
+static int oom_file = -1;
+static char oom_usual[16];
+
+/* Writes the protected value once while haven-data is still root. Such a write also sets the lowest value
+ * that the process may choose later without privileges. */
+void data_oom_prepare(void)
+{
+        oom_file = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
+        if (oom_file != -1 && (read(oom_file, oom_usual, sizeof(oom_usual) - 1) <= 0 ||
+                               pwrite(oom_file, OOM_PROTECTED, strlen(OOM_PROTECTED), 0) == -1)) {
+                close(oom_file);
+                oom_file = -1;
+        }
+}
+
+void data_oom_protect(bool on)
+{
+        const char *value = on ? OOM_PROTECTED : oom_usual;
+
+        if (oom_file != -1)
+                (void)!pwrite(oom_file, value, strlen(value), 0);
+}
+
+/* Builds a child's environment from `added` and a few basic variables. havend's other variables are omitted;
+ * for example, a server that inherited NOTIFY_SOCKET would notify systemd on behalf of havend. */
+static void make_environment(char *to[ENVIRONMENT_MAX], char *const added[])
+{
+        static const char *const kept[] = {
+                "PATH=", "HOME=", "USER=", "LOGNAME=", "LANG=", "LC_", "TZ=", "TMPDIR="};
+        size_t n = 0;
+
+        for (char *const *e = added; e != NULL && *e != NULL && n < ENVIRONMENT_MAX - 1; e++)
+                to[n++] = *e;
+        for (char **e = environ; *e != NULL && n < ENVIRONMENT_MAX - 1; e++)
+                for (size_t i = 0; i < COUNT(kept); i++)
+                        if (strncmp(*e, kept[i], strlen(kept[i])) == 0) {
+                                to[n++] = *e;
+                                break;
+                        }
+        to[n] = NULL;
+}
+
+/* Executes the program in the forked child. If exec fails, writes errno to the pipe `error`. */
+static _Noreturn void become(char *const argv[], char *const environment[], int output, int error,
+                             bool ends_with_us)
+{
+        char *all[ENVIRONMENT_MAX];
+        sigset_t none;
+        int nothing = open("/dev/null", O_RDONLY);
+
+        make_environment(all, environment);
+        setsid();
+        if (ends_with_us)
+                prctl(PR_SET_PDEATHSIG, SIGTERM);
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        signal(SIGPIPE, SIG_DFL);
+        dup2(nothing, STDIN_FILENO);
+        dup2(output, STDOUT_FILENO);
+        dup2(output, STDERR_FILENO);
+        /* Keep the child from inheriting database connections, on which the client libraries do not set
+         * close-on-exec. */
+        close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
+        execve(argv[0], argv, all);
+        int why = errno;
+        (void)!write(error, &why, sizeof(why));
+        _exit(127);
+}
+
+/* Starts a program. Returns its process ID, or a negative errno if fork or exec failed. The caller keeps
+ * ownership of `output`. */
+static pid_t start(char *const argv[], char *const environment[], int output, bool ends_with_us)
+{
+        int error[2], why = 0;
+
+        if (pipe2(error, O_CLOEXEC) == -1)
+                return -errno;
+        pid_t pid = fork();
+        if (pid == 0)
+                become(argv, environment, output, error[1], ends_with_us);
+        int fork_error = errno;
+        close(error[1]);
+        if (pid == -1)
+                why = fork_error;
+        else if (read(error[0], &why, sizeof(why)) == sizeof(why))
+                waitpid(pid, NULL, 0);
+        else
+                why = 0;
+        close(error[0]);
+        return why != 0 ? -why : pid;
+}
+
+static int job_start(struct data_job *job, const char *name, char *const argv[], char *const environment[])
+{
+        int output[2];
+
+        if (job->pid != 0)
+                return -EBUSY;
+        if (pipe2(output, O_CLOEXEC) == -1)
+                return -errno;
+        pid_t pid = start(argv, environment, output[1], true);
+        close(output[1]);
+        if (pid < 0) {
+                close(output[0]);
+                return (int)pid;
+        }
+        fcntl(output[0], F_SETFL, O_NONBLOCK);
+        *job = (struct data_job){.pid = pid, .output = output[0], .name = name};
+        return 0;
+}
+
+int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[])
+{
+        return job_start(&d->job, name, argv, environment);
+}
+
+int data_side_start(struct data *d, const char *name, char *const argv[])
+{
+        return job_start(&d->side, name, argv, NULL);
+}
+
+bool data_job_ended(const struct data *d, const char *name)
+{
+        return d->job.pid == 0 && d->job.name != NULL && strcmp(d->job.name, name) == 0;
+}
+
+static void job_end(struct data_job *job)
+{
+        if (job->pid == 0 || job->ending != 0)
+                return;
+        job->ending = data_now_ms() + GRACE_MS;
+        kill(-job->pid, SIGTERM);
+}
+
+void data_job_end(struct data *d)
+{
+        job_end(&d->job);
+}
+
+void data_side_end(struct data *d)
+{
+        job_end(&d->side);
+}
+
+void data_job_clear(struct data *d)
+{
+        if (d->job.pid == 0)
+                d->job = (struct data_job){.output = -1};
+}
+
+/* Reads the job's pending output, and keeps the end of it in job->said. */
+static void job_hear(struct data_job *job)
+{
+        char more[512];
+        ssize_t n = 1;
+
+        while (job->output != -1 && (n = read(job->output, more, sizeof(more))) > 0) {
+                size_t have = strlen(job->said), room = sizeof(job->said) - 1;
+                size_t lost = have + (size_t)n > room ? have + (size_t)n - room : 0;
+
+                memmove(job->said, job->said + lost, have - lost);
+                for (ssize_t i = 0; i < n; i++)
+                        job->said[have - lost + (size_t)i] = more[i] == '\0' ? ' ' : more[i];
+                job->said[have - lost + (size_t)n] = '\0';
+        }
+        if (n == 0) {
+                close(job->output);
+                job->output = -1;
+        }
+}
+
+void data_job_hear(struct data *d)
+{
+        job_hear(&d->job);
+        job_hear(&d->side);
+}
+
+static bool job_reap(struct data_job *job)
+{
+        int status;
+
+        if (job->pid != 0 && job->ending != 0 && data_now_ms() >= job->ending)
+                kill(-job->pid, SIGKILL);
+        job_hear(job);
+        if (job->pid == 0 || waitpid(job->pid, &status, WNOHANG) != job->pid)
+                return false;
+        job_hear(job);
+        if (job->output != -1) /* A child of the job still has the pipe open. */
+                close(job->output);
+        job->output = -1;
+        job->pid = 0;
+        job->status = status;
+        return true;
+}
+
+bool data_run_reap(struct data *d)
+{
+        bool any = job_reap(&d->job);
+        int status;
+
+        any |= job_reap(&d->side);
+        if (d->server.pid != 0 && waitpid(d->server.pid, &status, WNOHANG) == d->server.pid) {
+                d->server = (struct data_server){.ended = true, .status = status};
+                any = true;
+        }
+        return any;
+}
+
+int data_server_start(struct data *d, char *const argv[], char *const environment[], const char *log)
+{
+        if (d->server.pid != 0)
+                return -EBUSY;
+        int output = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+        if (output == -1)
+                return -errno;
+        pid_t pid = start(argv, environment, output, false);
+        close(output);
+        if (pid < 0)
+                return (int)pid;
+        d->server = (struct data_server){.pid = pid};
+        return 0;
+}

@@ -1,0 +1,551 @@
+/* JSON encoding and decoding of the messages between haven-core and haven-data. Linked into both programs. */
+#include "resource/database/protocol.h"
+
+#include "base/json.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const goals[DATA_GOALS] = {"down", "follow", "lead"};
+static const char *const begins[DATA_BEGINS] = {"kept", "empty", "chosen"};
+static const char *const roles[DATA_ROLES] = {"starting", "follower", "leader", "down", "failed"};
+static const char *const copies[DATA_COPIES] = {"unknown", "none", "found", "marked", "stale"};
+static const char *const tls_modes[DATA_TLS_MODES] = {"prefer", "require", "verify"};
+static const char *const streams[DATA_STREAMS] = {"away", "catching-up", "streaming"};
+
+const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT])
+{
+        snprintf(text, DATA_EPOCH_TEXT, "%" PRIu32 ".%" PRIu32, e.term, e.n);
+        return text;
+}
+
+/* Parses a decimal number that must be followed directly by the character `stop`. */
+static bool parse_u32(const char **at, char stop, uint32_t *ret)
+{
+        uint64_t value = 0;
+        const char *start = *at;
+
+        for (; **at >= '0' && **at <= '9' && value <= UINT32_MAX; (*at)++)
+                value = value * 10 + (uint64_t)(**at - '0');
+        if (*at == start || **at != stop || value > UINT32_MAX)
+                return false;
+        *ret = (uint32_t)value;
+        return true;
+}
+
+int data_epoch_parse(const char *text, struct epoch *ret_epoch)
+{
+        struct epoch e;
+
+        if (!parse_u32(&text, '.', &e.term))
+                return -EINVAL;
+        text++;
+        if (!parse_u32(&text, '\0', &e.n))
+                return -EINVAL;
+        *ret_epoch = e;
+        return 0;
+}
+
+uint8_t data_node_find(const struct data_settings *s, const char *name)
+{
+        for (uint8_t i = 0; s != NULL && name != NULL && name[0] != '\0' && i < DATA_NODES_MAX; i++)
+                if (strcmp(s->node[i].name, name) == 0)
+                        return i;
+        return DATA_NOBODY;
+}
+
+/* Encoding. */
+
+static json_t *epoch_to_json(struct epoch e)
+{
+        char text[DATA_EPOCH_TEXT];
+
+        return epoch_none(e) ? json_null() : json_string(data_epoch_format(e, text));
+}
+
+static json_t *names_to_json(const struct data_settings *s, uint64_t mask)
+{
+        json_t *names = json_array();
+
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
+                if (mask >> i & 1 && s->node[i].name[0] != '\0')
+                        json_array_append_new(names, json_string(s->node[i].name));
+        return names;
+}
+
+static json_t *nodes_to_json(const struct data_settings *s)
+{
+        json_t *nodes = json_array();
+
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
+                if (s->node[i].name[0] == '\0')
+                        continue;
+                json_t *node =
+                        json_pack("{s:s, s:s}", "name", s->node[i].name, "address", s->node[i].address);
+                if (s->node[i].local[0] != '\0')
+                        json_object_set_new(node, "local", json_string(s->node[i].local));
+                if (s->node[i].port != 0)
+                        json_object_set_new(node, "port", json_integer(s->node[i].port));
+                json_array_append_new(nodes, node);
+        }
+        return nodes;
+}
+
+static json_t *addresses_to_json(const struct data_addresses *list)
+{
+        json_t *json = json_array();
+        char text[IP_TEXT];
+
+        for (size_t i = 0; i < list->count; i++)
+                json_array_append_new(json, json_string(ip_format(&list->ip[i], text)));
+        return json;
+}
+
+size_t data_settings_write(const struct data_settings *s, char *text, size_t size)
+{
+        json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:o}",
+                                 "cluster", s->cluster, "group", s->group, "resource", s->resource, "self",
+                                 s->self < DATA_NODES_MAX ? s->node[s->self].name : "", "data", s->data,
+                                 "port", (int)s->port, "config", s->config, "programs", s->programs, "user",
+                                 s->user, "memory", s->memory, "secret", s->secret, "start_timeout",
+                                 (json_int_t)s->start_timeout, "stop_timeout", (json_int_t)s->stop_timeout,
+                                 "nodes", nodes_to_json(s));
+
+        if (json != NULL && s->tls != DATA_TLS_PREFER) {
+                json_object_set_new(json, "tls", json_string(tls_modes[s->tls]));
+                json_object_set_new(json, "ca", json_string(s->ca));
+        }
+        if (json != NULL && s->virtual_ips.count > 0)
+                json_object_set_new(json, "virtual_ips", addresses_to_json(&s->virtual_ips));
+        if (json != NULL && s->sources.count > 0)
+                json_object_set_new(json, "sources", addresses_to_json(&s->sources));
+        if (json != NULL && s->disk[0] != '\0') {
+                json_object_set_new(json, "disk", json_string(s->disk));
+                json_object_set_new(json, "filesystem", json_string(s->filesystem));
+                json_object_set_new(json, "keep", json_boolean(s->keep));
+        }
+        return json_encode_and_release(json == NULL ? NULL : json_pack("{s:o}", "settings", json), text,
+                                       size);
+}
+
+size_t data_want_write(const struct data_settings *s, const struct data_want *want, char *text, size_t size)
+{
+        const char *owner = want->owner < DATA_NODES_MAX ? s->node[want->owner].name : "";
+
+        json_t *json = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:b, s:b, s:s, s:b, s:b, s:I, s:s}",
+                                 "want", goals[want->goal], "epoch", epoch_to_json(want->epoch), "owner",
+                                 owner[0] == '\0' ? json_null() : json_string(owner), "wait",
+                                 names_to_json(s, want->wait), "may_join", names_to_json(s, want->may_join),
+                                 "set", names_to_json(s, want->set), "serial", (json_int_t)want->serial,
+                                 "committed", (int)want->committed, "mark", (int)want->mark, "begin",
+                                 begins[want->begin], "alone", (int)want->alone, "lost", (int)want->lost,
+                                 "order", (json_int_t)want->order, "document", want->document);
+
+        json_object_set_new(json, "switchover", epoch_to_json(want->switchover));
+        json_object_set_new(json, "strict", json_boolean(want->strict));
+        json_object_set_new(json, "asynchronous", names_to_json(s, want->asynchronous));
+        json_object_set_new(json, "delay", json_integer(want->delay));
+        json_object_set_new(json, "hung", epoch_to_json(want->hung));
+        return json_encode_and_release(json, text, size);
+}
+
+static json_t *followers_to_json(const struct data_settings *s, const struct data_is *is)
+{
+        json_t *list = json_array();
+
+        for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
+                const struct data_follower *f = &is->follower[i];
+
+                if (is->told >> i & 1 && s->node[i].name[0] != '\0')
+                        json_array_append_new(list, json_pack("{s:s, s:s, s:I, s:I}", "name", s->node[i].name,
+                                                              "state", streams[f->stream], "behind_bytes",
+                                                              (json_int_t)f->behind_bytes, "behind_seconds",
+                                                              (json_int_t)f->behind_seconds));
+        }
+        return list;
+}
+
+static json_t *lag_to_json(uint32_t lag)
+{
+        return lag == DATA_LAG_UNKNOWN ? json_null() : json_integer(lag);
+}
+
+static const char *const warning_keys[DATA_WARNINGS] = {
+        [DATA_WARN_COMMITS] = "commits",
+        [DATA_WARN_ARCHIVE] = "archive",
+        [DATA_WARN_TABLES] = "tables",
+        [DATA_WARN_FILTER] = "filter",
+        [DATA_WARN_INDEXES] = "indexes",
+        [DATA_WARN_EXTERNAL] = "external",
+        [DATA_WARN_CONFIG] = "config",
+        [DATA_WARN_PROMOTION] = "promotion",
+        [DATA_WARN_DIFFERENT] = "different",
+        [DATA_WARN_RESTART] = "restart",
+        [DATA_WARN_PAUSED] = "paused",
+        [DATA_WARN_SLOTS_STALE] = "stale_slots",
+        [DATA_WARN_SLOTS_MISSING] = "missing_slots",
+        [DATA_WARN_REFUSED] = "refused",
+};
+
+static json_t *warnings_to_json(const struct data_is *is)
+{
+        json_t *json = json_object();
+
+        for (int i = 0; json != NULL && i < DATA_WARNINGS; i++)
+                if (is->warning[i][0] != '\0')
+                        json_object_set_new(json, warning_keys[i], json_string(is->warning[i]));
+        return json;
+}
+
+size_t data_is_write(const struct data_settings *s, const struct data_is *is, char *text, size_t size)
+{
+        json_t *json =
+                json_pack("{s:s, s:o, s:o, s:s, s:b, s:o, s:I, s:s, s:I, s:o, s:o, s:o, s:o, s:o}", "role",
+                          roles[is->role], "epoch", epoch_to_json(is->epoch), "left", epoch_to_json(is->left),
+                          "data", copies[is->data], "full", is->full, "lag", lag_to_json(is->lag), "position",
+                          (json_int_t)is->position, "text", is->text, "order", (json_int_t)is->order, "waits",
+                          names_to_json(s, is->waits), "complete", names_to_json(s, is->complete), "answers",
+                          names_to_json(s, is->answers), "copies", followers_to_json(s, is), "warnings",
+                          warnings_to_json(is));
+
+        json_object_set_new(json, "answers_unknown", json_boolean(is->answers_unknown));
+        json_object_set_new(json, "stalled", json_boolean(is->stalled));
+        json_object_set_new(json, "behind", json_boolean(is->behind));
+        json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
+        return json_encode_and_release(json, text, size);
+}
+
+size_t data_event_write(const char *event, char *text, size_t size)
+{
+        return json_encode_and_release(json_pack("{s:s}", "event", event), text, size);
+}
+
+/* Decoding. The functions record only the first error, in `why`. */
+
+struct read {
+        const json_t *json;
+        const struct data_settings *s;
+        char *why;
+        size_t why_size;
+};
+
+static void wrong(struct read *r, const char *key, const char *what)
+{
+        if (r->why[0] == '\0')
+                text_format(r->why, r->why_size, "'%s' %s", key, what);
+}
+
+/* Returns the value of `key`, or NULL if the key is missing or null. */
+static const json_t *value(const struct read *r, const char *key)
+{
+        const json_t *json = json_object_get(r->json, key);
+
+        return json_is_null(json) ? NULL : json;
+}
+
+static void read_text(struct read *r, const char *key, char *to, size_t size)
+{
+        const json_t *json = value(r, key);
+
+        to[0] = '\0';
+        if (json == NULL)
+                return;
+        if (!json_is_string(json))
+                wrong(r, key, "is not a string");
+        else if (!text_copy(to, size, json_string_value(json)))
+                wrong(r, key, "is too long");
+}
+
+static void read_name(struct read *r, const char *key, char to[static DATA_NAME])
+{
+        read_text(r, key, to, DATA_NAME);
+        if (to[0] != '\0' && !text_is_name(to))
+                wrong(r, key,
+                      "is set to an invalid name; a name consists of letters, digits, '.', '_' and '-', and starts with a letter or digit");
+}
+
+static void read_path(struct read *r, const char *key, char to[static DATA_PATH])
+{
+        read_text(r, key, to, DATA_PATH);
+        if (to[0] != '\0' && (to[0] != '/' || !text_is_clean(to)))
+                wrong(r, key, "must be set to an absolute path");
+}
+
+static uint64_t read_number(struct read *r, const char *key, uint64_t most)
+{
+        const json_t *json = value(r, key);
+
+        if (json == NULL)
+                return 0;
+        if (json_is_integer(json) && json_integer_value(json) >= 0 &&
+            (uint64_t)json_integer_value(json) <= most)
+                return (uint64_t)json_integer_value(json);
+        wrong(r, key, "must be set to a non-negative integer within its allowed range");
+        return 0;
+}
+
+static int read_word(struct read *r, const char *key, const char *const *words, int n)
+{
+        int word = json_get_enum(r->json, key, words, n);
+
+        if (word == -1)
+                wrong(r, key, "is missing, or has a value that this version of haven does not recognize");
+        return word == -1 ? 0 : word;
+}
+
+static struct epoch read_epoch(struct read *r, const char *key)
+{
+        const json_t *json = value(r, key);
+        struct epoch e = {0};
+
+        if (json != NULL && (!json_is_string(json) || data_epoch_parse(json_string_value(json), &e) != 0))
+                wrong(r, key, "must be set to two integers joined by a dot, such as 3.1");
+        return e;
+}
+
+/* Converts a list of node names to a bit mask. With `strict`, an unknown name is an error. */
+static uint64_t read_names(struct read *r, const char *key, bool strict)
+{
+        const json_t *names = value(r, key), *name;
+        uint64_t mask = 0;
+        size_t i;
+
+        if (names != NULL && !json_is_array(names))
+                wrong(r, key, "is not a list");
+        json_array_foreach(names, i, name)
+        {
+                uint8_t node = data_node_find(r->s, json_string_value(name));
+
+                if (node != DATA_NOBODY)
+                        mask |= UINT64_C(1) << node;
+                else if (strict || !json_is_string(name))
+                        wrong(r, key, "names a node that is not configured for this database");
+        }
+        return mask;
+}
+
+static void read_nodes(struct read *r, struct data_settings *s)
+{
+        const json_t *nodes = value(r, "nodes"), *node;
+        size_t i;
+
+        if (!json_is_array(nodes) || json_array_size(nodes) > DATA_NODES_MAX) {
+                wrong(r, "nodes", "must be a list of cluster nodes with at most 64 entries");
+                return;
+        }
+        json_array_foreach(nodes, i, node)
+        {
+                struct read inner = {.json = node, .why = r->why, .why_size = r->why_size};
+                char name[DATA_NAME];
+                struct ip ip;
+
+                read_name(&inner, "name", name);
+                read_text(&inner, "address", s->node[i].address, sizeof(s->node[i].address));
+                read_text(&inner, "local", s->node[i].local, sizeof(s->node[i].local));
+                s->node[i].port = (uint16_t)read_number(&inner, "port", UINT16_MAX);
+                if (name[0] == '\0' || data_node_find(s, name) != DATA_NOBODY)
+                        wrong(r, "nodes", "lists a node without a name, or lists the same node twice");
+                if (ip_parse(s->node[i].address, &ip) != 0)
+                        wrong(r, "address", "must be set to a valid IP address");
+                if (s->node[i].local[0] != '\0' && ip_parse(s->node[i].local, &ip) != 0)
+                        wrong(r, "local", "must be a valid IP address");
+                memcpy(s->node[i].name, name, sizeof(name));
+        }
+}
+
+static void read_addresses(struct read *r, const char *key, struct data_addresses *list)
+{
+        const json_t *all = value(r, key), *one;
+        size_t i;
+
+        json_array_foreach(all, i, one)
+        {
+                if (i >= DATA_ADDRESSES_MAX || !json_is_string(one) ||
+                    ip_parse(json_string_value(one), &list->ip[i]) != 0) {
+                        wrong(r, key, "must be set to a list of valid IP addresses that is not too long");
+                        return;
+                }
+                list->count = i + 1;
+        }
+}
+
+static void read_settings(struct read *r, struct data_settings *s)
+{
+        char self[DATA_NAME];
+
+        memset(s, 0, sizeof(*s));
+        read_name(r, "cluster", s->cluster);
+        read_name(r, "group", s->group);
+        read_name(r, "resource", s->resource);
+        read_name(r, "self", self);
+        read_name(r, "user", s->user);
+        read_path(r, "data", s->data);
+        read_path(r, "config", s->config);
+        read_path(r, "programs", s->programs);
+        read_path(r, "memory", s->memory);
+        read_path(r, "disk", s->disk);
+        read_name(r, "filesystem", s->filesystem);
+        s->keep = json_is_true(value(r, "keep"));
+        read_text(r, "secret", s->secret, sizeof(s->secret));
+        s->port = (uint16_t)read_number(r, "port", UINT16_MAX);
+        s->start_timeout = (uint32_t)read_number(r, "start_timeout", UINT32_MAX);
+        s->stop_timeout = (uint32_t)read_number(r, "stop_timeout", UINT32_MAX);
+        if (value(r, "tls") != NULL)
+                s->tls = (enum data_tls)read_word(r, "tls", tls_modes, DATA_TLS_MODES);
+        read_path(r, "ca", s->ca);
+        read_addresses(r, "virtual_ips", &s->virtual_ips);
+        read_addresses(r, "sources", &s->sources);
+        read_nodes(r, s);
+        s->self = data_node_find(s, self);
+        if (s->self == DATA_NOBODY)
+                wrong(r, "self", "(the name of this node) is missing from the list 'nodes'");
+        if (s->data[0] == '\0' || s->memory[0] == '\0' || s->user[0] == '\0' || s->secret[0] == '\0')
+                wrong(r, "settings",
+                      "lacks a required field: 'data' (data directory), 'memory' (state file), 'user' or 'secret'");
+}
+
+static void read_want(struct read *r, struct data_want *w)
+{
+        const json_t *owner = value(r, "owner");
+
+        *w = (struct data_want){.goal = (enum data_goal)read_word(r, "want", goals, DATA_GOALS),
+                                .epoch = read_epoch(r, "epoch"),
+                                .owner = DATA_NOBODY,
+                                .wait = read_names(r, "wait", true),
+                                .set = read_names(r, "set", true),
+                                .serial = (uint32_t)read_number(r, "serial", UINT32_MAX),
+                                .may_join = read_names(r, "may_join", true),
+                                .strict = json_is_true(value(r, "strict")),
+                                .asynchronous = read_names(r, "asynchronous", false),
+                                .delay = (uint32_t)read_number(r, "delay", UINT32_MAX / 1000),
+                                .committed = json_is_true(value(r, "committed")),
+                                .mark = json_is_true(value(r, "mark")),
+                                .alone = json_is_true(value(r, "alone")),
+                                .lost = json_is_true(value(r, "lost")),
+                                .order = read_number(r, "order", INT64_MAX)};
+        w->switchover = read_epoch(r, "switchover");
+        w->hung = read_epoch(r, "hung");
+        read_text(r, "document", w->document, sizeof(w->document));
+        if (!text_is_clean(w->document))
+                wrong(r, "document", "contains control characters or invalid UTF-8");
+        if (value(r, "begin") != NULL)
+                w->begin = (enum data_begin)read_word(r, "begin", begins, DATA_BEGINS);
+        if (owner != NULL) {
+                w->owner = data_node_find(r->s, json_string_value(owner));
+                if (w->owner == DATA_NOBODY)
+                        wrong(r, "owner",
+                              "(the primary) names a node that is not configured for this database");
+        }
+        if (w->goal == DATA_LEAD && epoch_none(w->epoch))
+                wrong(r, "epoch",
+                      "(the promotion number) is missing from a request to make this node the primary");
+        if (r->s == NULL)
+                wrong(r, "want",
+                      "(the requested database role) arrived too early: the message with the database settings must come first");
+}
+
+static void read_followers(struct read *r, struct data_is *is)
+{
+        const json_t *list = value(r, "copies"), *one;
+        size_t i;
+
+        json_array_foreach(list, i, one)
+        {
+                struct read inner = {.json = one, .why = r->why, .why_size = r->why_size};
+                uint8_t node = data_node_find(r->s, json_string_value(json_object_get(one, "name")));
+
+                if (node == DATA_NOBODY)
+                        continue;
+                is->told |= UINT64_C(1) << node;
+                is->follower[node] = (struct data_follower){
+                        .stream = (enum data_stream)read_word(&inner, "state", streams, DATA_STREAMS),
+                        .behind_bytes = read_number(&inner, "behind_bytes", INT64_MAX),
+                        .behind_seconds = (uint32_t)read_number(&inner, "behind_seconds", UINT32_MAX)};
+        }
+}
+
+/* Reads a message for operators. A text that is too long is truncated instead of being rejected. */
+static void read_sentence(const struct read *r, const char *key, char to[static DATA_TEXT])
+{
+        const char *text = json_string_value(value(r, key));
+
+        text_copy(to, DATA_TEXT, text == NULL ? "" : text);
+        text_clean(to);
+}
+
+static void read_warnings(const struct read *r, struct data_is *is)
+{
+        for (int i = 0; i < DATA_WARNINGS; i++) {
+                const char *text = json_string_value(json_object_get(value(r, "warnings"), warning_keys[i]));
+
+                text_copy(is->warning[i], DATA_WARNING_TEXT, text == NULL ? "" : text);
+                text_clean(is->warning[i]);
+        }
+}
+
+static void read_is(struct read *r, struct data_is *is)
+{
+        memset(is, 0, sizeof(*is));
+        is->role = (enum data_role)read_word(r, "role", roles, DATA_ROLES);
+        is->epoch = read_epoch(r, "epoch");
+        is->left = read_epoch(r, "left");
+        is->data = (enum data_copy)read_word(r, "data", copies, DATA_COPIES);
+        is->full = json_is_true(value(r, "full"));
+        is->lag = value(r, "lag") == NULL ? DATA_LAG_UNKNOWN : (uint32_t)read_number(r, "lag", UINT32_MAX);
+        is->position = read_number(r, "position", INT64_MAX);
+        read_sentence(r, "text", is->text);
+        is->order = read_number(r, "order", INT64_MAX);
+        is->waits = read_names(r, "waits", false);
+        is->complete = read_names(r, "complete", false) & is->waits;
+        is->answers = read_names(r, "answers", false);
+        is->answers_unknown = json_is_true(value(r, "answers_unknown"));
+        is->stalled = json_is_true(value(r, "stalled"));
+        is->behind = json_is_true(value(r, "behind"));
+        is->caught_up = read_epoch(r, "caught_up");
+        read_followers(r, is);
+        read_warnings(r, is);
+}
+
+static enum data_message read_json(struct read *r, struct data_read *to)
+{
+        if (value(r, "settings") != NULL) {
+                r->json = value(r, "settings");
+                read_settings(r, &to->settings);
+                return DATA_MESSAGE_SETTINGS;
+        }
+        if (value(r, "want") != NULL) {
+                read_want(r, &to->want);
+                return DATA_MESSAGE_WANT;
+        }
+        if (value(r, "role") != NULL) {
+                read_is(r, &to->is);
+                return DATA_MESSAGE_IS;
+        }
+        if (json_is_string(value(r, "event"))) {
+                read_sentence(r, "event", to->event);
+                return DATA_MESSAGE_EVENT;
+        }
+        wrong(r, "message", "contains none of the expected fields 'settings', 'want', 'role' and 'event'");
+        return DATA_MESSAGE_BAD;
+}
+
+enum data_message data_read(const struct data_settings *s, const char *text, size_t n,
+                            struct data_read *ret_read)
+{
+        json_error_t error;
+        json_t *json = json_loadb(text, n, JSON_REJECT_DUPLICATES, &error);
+        struct read r = {.json = json, .s = s, .why = ret_read->why, .why_size = sizeof(ret_read->why)};
+        enum data_message message = DATA_MESSAGE_BAD;
+
+        ret_read->why[0] = '\0';
+        if (json == NULL)
+                text_format(ret_read->why, sizeof(ret_read->why), "%s", error.text);
+        else
+                message = read_json(&r, ret_read);
+        json_decref(json);
+        return ret_read->why[0] == '\0' ? message : DATA_MESSAGE_BAD;
+}

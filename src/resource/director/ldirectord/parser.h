@@ -1,0 +1,128 @@
+/* A parser for ldirectord.cf(5) that reads files as ldirectord (resource-agents 4.12) does. Used by
+ * haven-core, haven-ldirectord and `haven import`.
+ *
+ * The parser performs no I/O itself. Like ldirectord, it stops at the first error. Where ldirectord's manual
+ * and its code differ, the parser follows the code, because existing files depend on that behavior:
+ *
+ * - A section ends at an empty line, or at a line that is not indented by four spaces or a tab.
+ * - In a section, '#' starts a comment even inside quotes.
+ * - A number is the first run of digits in the value.
+ *
+ * The parser is more lenient than ldirectord in that it ignores trailing whitespace and carriage returns. It
+ * is stricter in that it rejects an address that is part of a longer token ("my_host", "10.0.0.1::80"), where
+ * ldirectord uses only part of the token. docs/director.md lists all differences. */
+#pragma once
+
+#include "base/net/ip.h"
+#include "config/resource/director.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum ldirectord_checktype {
+        LD_NEGOTIATE,
+        LD_CONNECT,
+        LD_PING,
+        LD_EXTERNAL,
+        LD_EXTERNAL_PERL,
+        LD_ON,
+        LD_OFF,
+        LD_COMBINED /* A numeric `checktype`: `connects` connect checks, and then one negotiate check. */
+};
+
+/* Settings that can appear both globally and in a service's section. */
+struct ldirectord_common {
+        unsigned given; /* bit mask of the keywords set at this level, by index in ldirectord_words */
+        /* The two timeouts and `checkinterval` are in seconds. `checkcount` is the number of pings per check,
+         * and `failurecount` is the number of failed checks before a server is down. */
+        unsigned checktimeout, negotiatetimeout, checkinterval, checkcount, failurecount;
+        bool quiescent, cleanstop;
+        bool has_fallback;
+        struct config_real fallback; /* port 0 means the service's port */
+        char *fallbackcommand;
+        char *emailalert, *emailalertstatus, *smtp;
+        unsigned emailalertfreq;
+};
+
+struct ldirectord_server {
+        int line;
+        struct ip ip, last; /* `last` is the end of an address range */
+        uint16_t port;
+        enum forward forward;
+        unsigned weight, upper, lower;
+        char *request, *receive; /* NULL to use the service's values */
+};
+
+struct ldirectord_service {
+        int line;
+        struct ip ip; /* family 0 for a firewall mark */
+        sa_family_t family;
+        uint16_t port;
+        uint32_t mark;
+        uint8_t protocol; /* IPPROTO_TCP or IPPROTO_UDP; 0 for a firewall mark */
+        char scheduler[SCHEDULER_SIZE];
+        char *schedflags;
+        unsigned persistent; /* persistence timeout in seconds; 0 if not persistent */
+        uint8_t mask_bits;   /* 0 if no netmask was given */
+        bool ops;
+        enum ldirectord_checktype checktype;
+        unsigned connects; /* number of connect checks, for LD_COMBINED */
+        char service[16];  /* service type, such as "http" or "none" */
+        char *checkcommand, *request, *receive, *virtualhost, *login, *passwd, *database, *secret;
+        int request_line, receive_line;
+        bool head; /* httpmethod = HEAD */
+        uint16_t checkport;
+        char *monitorfile, *servicename, *comment;
+        struct ldirectord_common common; /* unset values are inherited from the global settings */
+        size_t server_count;
+        struct ldirectord_server *server; /* an address range is expanded to one entry per address */
+};
+
+#define LDIRECTORD_EXECUTE_MAX 64
+
+struct ldirectord_file {
+        bool autoreload, fork, supervised, readdquiescent;
+        char *callback, *logfile, *maintenancedir, *emailalertfrom;
+        size_t execute_count;
+        char **execute; /* without duplicates */
+        struct ldirectord_common common;
+        bool has_fallback6; /* global fallback for virtual6; `common` has the one for virtual */
+        struct config_real fallback6;
+        size_t service_count;
+        struct ldirectord_service *service;
+};
+
+/* Callbacks through which the parser accesses the system. `host` and `port` resolve a name, and return 0 or
+ * -ENOENT. `append` tests whether a log file is writable. `warn` receives warnings about lines that are valid
+ * but might not do what their author intended. `append` and `warn` may be NULL. A caller may also pass NULL
+ * instead of the whole structure. */
+struct ldirectord_lookup {
+        int (*host)(void *user, const char *name, sa_family_t family, struct ip *ret_ip);
+        int (*port)(void *user, const char *name, uint8_t protocol /* 0 for any */, uint16_t *ret_port);
+        int (*append)(void *user, const char *path);          /* 0 if the file is writable, or -errno */
+        void (*warn)(void *user, int line, const char *text); /* line 0 means the whole file */
+        void *user;
+};
+
+struct ldirectord_mistake {
+        int line; /* 0 if the error concerns the whole file */
+        char text[200];
+};
+
+/* Checks that the `n` bytes, which must be followed by a NUL, are text and are not blank. Returns 0, or
+ * -EINVAL with `ret_mistake` set. */
+int ldirectord_is_text(const char *bytes, size_t n, struct ldirectord_mistake *ret_mistake);
+/* Parses `text`. Returns 0, -EINVAL with `ret_mistake` set, or -ENOMEM. The caller must call
+ * ldirectord_free() even on failure. */
+int ldirectord_read(const char *text, const struct ldirectord_lookup *lookup,
+                    struct ldirectord_file *ret_file, struct ldirectord_mistake *ret_mistake);
+void ldirectord_free(struct ldirectord_file *f);
+/* Returns the well-known port of a service type, or 0 if there is none. */
+uint16_t ldirectord_usual_port(const char *service);
+
+struct plan;
+/* Converts a parsed file to a director's plan, which the caller frees with plan_free(). Returns 0, -EINVAL
+ * with `ret_mistake` set, or -ENOMEM. */
+int ldirectord_plan(const struct ldirectord_file *f, const struct ldirectord_lookup *lookup,
+                    struct plan *ret_plan, struct ldirectord_mistake *ret_mistake);

@@ -1,0 +1,239 @@
+/* Parses the ldirectord.cf keywords that have their own syntax and occur only in a service's section. Called
+ * from keywords.c. */
+#include "resource/director/ldirectord/parser_internal.h"
+
+#include "base/text.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const services[] = {
+        "dns",  "ftp",   "http",   "https",     "http_proxy", "imap",   "imaps",
+        "ldap", "ldaps", "mysql",  "nntp",      "none",       "oracle", "pgsql",
+        "pop",  "pops",  "radius", "simpletcp", "sip",        "smtp",   "submission",
+};
+
+/* Finds the first word in the value, quoted or not, and returns its length. A word consists of letters,
+ * digits, '_' and the characters in `more`. */
+static size_t first_word(const char *value, const char *more, const char **ret_word)
+{
+        size_t n = 0;
+
+        while (*value && !isalnum((unsigned char)*value) && *value != '_' && !strchr(more, *value))
+                value++;
+        while (isalnum((unsigned char)value[n]) || value[n] == '_' || (value[n] && strchr(more, value[n])))
+                n++;
+        *ret_word = value;
+        return n;
+}
+
+static bool is_word(const char *word, size_t n, const char *name)
+{
+        return strlen(name) == n && strncmp(word, name, n) == 0;
+}
+
+static int take_checktype(struct reading *r, const char *value)
+{
+        static const char *const types[] = {
+                [LD_NEGOTIATE] = "negotiate",
+                [LD_CONNECT] = "connect",
+                [LD_PING] = "ping",
+                [LD_EXTERNAL] = "external",
+                [LD_EXTERNAL_PERL] = "external-perl",
+                [LD_ON] = "on",
+                [LD_OFF] = "off",
+        };
+        const char *digits = strpbrk(value, "0123456789");
+
+        if (digits) {
+                r->service->connects = (unsigned)strtoul(digits, NULL, 10);
+                r->service->checktype = r->service->connects ? LD_COMBINED : LD_NEGOTIATE;
+                return 0;
+        }
+        const char *word;
+        size_t n = first_word(value, "-", &word);
+        for (size_t i = 0; i < COUNT(types); i++)
+                if (is_word(word, n, types[i])) {
+                        r->service->checktype = (enum ldirectord_checktype)i;
+                        return 0;
+                }
+        return ldirectord_wrong(
+                r,
+                "checktype must be connect, negotiate, ping, external, external-perl, on, off or a number");
+}
+
+static int take_service(struct reading *r, const char *value)
+{
+        const char *word;
+        size_t n = first_word(value, "", &word);
+        struct ldirectord_service *s = r->service;
+
+        for (size_t i = 0; i < COUNT(services); i++) {
+                if (!is_word(word, n, services[i]))
+                        continue;
+                text_copy(s->service, sizeof(s->service), services[i]);
+                if (strcmp(services[i], "ftp") != 0)
+                        return 0;
+                int error = s->login ? 0 : ldirectord_keep(&s->login, "anonymous", 9);
+                return error || s->passwd ? error : ldirectord_keep(&s->passwd, "ldirectord@", 11);
+        }
+        return ldirectord_wrong(
+                r, "unknown service type %s; use one that ldirectord supports, such as http, smtp or none",
+                value);
+}
+
+static int take_protocol(struct reading *r, const char *value)
+{
+        const char *word;
+        size_t n = first_word(value, "", &word);
+        bool mark = is_word(word, n, "fwm"), tcp = is_word(word, n, "tcp");
+
+        if (mark != (r->service->mark != 0))
+                return ldirectord_wrong(
+                        r,
+                        mark ? "protocol cannot be fwm if the virtual service is not a fwmark (a number); use tcp or udp"
+                             : "protocol must be fwm if the virtual service is a fwmark (a number)");
+        if (!mark && !tcp && !is_word(word, n, "udp"))
+                return ldirectord_wrong(r, "protocol must be tcp, udp or fwm");
+        if (!mark)
+                r->service->protocol = tcp ? IPPROTO_TCP : IPPROTO_UDP;
+        return 0;
+}
+
+static int take_netmask(struct reading *r, const char *value)
+{
+        struct ip mask;
+        char *rest;
+
+        if (r->service->family == AF_INET6) {
+                unsigned long given = strtoul(value, &rest, 10);
+                if (rest == value || *rest || given < 1 || given > 128)
+                        return ldirectord_wrong(
+                                r, "netmask must be a prefix length from 1 to 128 in a virtual6 section");
+                r->service->mask_bits = (uint8_t)given;
+                return 0;
+        }
+        if (ip_parse(value, &mask) < 0 || mask.family != AF_INET)
+                return ldirectord_wrong(r, "netmask must be a dotted quad, such as 255.255.255.0");
+        r->service->mask_bits = ip_mask_bits(&mask);
+        return 0;
+}
+
+static struct ldirectord_server *new_server(struct ldirectord_service *s)
+{
+        struct ldirectord_server *grown = reallocarray(s->server, s->server_count + 1, sizeof(*grown));
+
+        if (!grown)
+                return NULL;
+        s->server = grown;
+        grown[s->server_count] = (struct ldirectord_server){0};
+        return &grown[s->server_count++];
+}
+
+/* Maximum number of servers per service. A larger address range is probably a typing error. */
+#define RANGE_MOST 4096
+
+static int take_real(struct reading *r, const struct word *w, const char *value)
+{
+        char why[WHY_SIZE] = "";
+        struct ldirectord_place at = ldirectord_place_of(r, why);
+        int error = ldirectord_right_family(r, w);
+        struct ldirectord_server *s = error ? NULL : new_server(r->service);
+
+        if (!s)
+                return error ? error : -ENOMEM;
+        s->line = r->line;
+        at.protocol = 0;
+        error = ldirectord_real(&at, value, s);
+        if (error)
+                return error == -ENOMEM ? error : ldirectord_wrong(r, "%s", why);
+        /* Expand the rest of the address range into separate servers. */
+        while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
+                if (r->service->server_count >= RANGE_MOST)
+                        return ldirectord_wrong(
+                                r, "too many real servers; the maximum is %d per virtual service",
+                                RANGE_MOST);
+                struct ldirectord_server next = *s;
+                for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
+                        ;
+                s = new_server(r->service);
+                if (!s)
+                        return -ENOMEM;
+                *s = next;
+                s->request = next.request ? strdup(next.request) : NULL;
+                s->receive = next.receive ? strdup(next.receive) : NULL;
+        }
+        return 0;
+}
+
+static int take_scheduler(struct reading *r, const char *value)
+{
+        size_t from = strcspn(value, "abcdefghijklmnopqrstuvwxyz");
+        size_t n = strspn(value + from, "abcdefghijklmnopqrstuvwxyz");
+
+        if (n == 0 || n >= SCHEDULER_SIZE)
+                return ldirectord_wrong(r, "invalid scheduler: %s", value);
+        snprintf(r->service->scheduler, SCHEDULER_SIZE, "%.*s", (int)n, value + from);
+        if (isalnum((unsigned char)value[0]) && (from || isalnum((unsigned char)value[n])))
+                ldirectord_warn(
+                        r, "scheduler: '%s' is read as %s; the other characters of the value are ignored",
+                        value, r->service->scheduler);
+        return 0;
+}
+
+static int take_checkport(struct reading *r, const char *value)
+{
+        const char *digits = strpbrk(value, "0123456789");
+        unsigned long port = digits ? strtoul(digits, NULL, 10) : 0;
+
+        if (port < 1 || port > UINT16_MAX)
+                return ldirectord_wrong(r, "checkport must be a port from 1 to 65535");
+        r->service->checkport = (uint16_t)port;
+        return 0;
+}
+
+static int take_method(struct reading *r, const char *value)
+{
+        const char *word;
+        size_t n = first_word(value, "", &word);
+
+        r->service->head = n == 4 && strncasecmp(word, "HEAD", n) == 0;
+        return r->service->head || (n == 3 && strncasecmp(word, "GET", n) == 0)
+                       ? 0
+                       : ldirectord_wrong(r, "httpmethod must be GET or HEAD");
+}
+
+int ldirectord_take_in_section(struct reading *r, const struct word *w, const char *value)
+{
+        const char *text;
+        size_t n;
+
+        assert(r->service);
+        if (strncmp(w->name, "real", 4) == 0)
+                return take_real(r, w, value);
+        if (strcmp(w->name, "checktype") == 0)
+                return take_checktype(r, value);
+        if (strcmp(w->name, "service") == 0)
+                return take_service(r, value);
+        if (strcmp(w->name, "checkport") == 0)
+                return take_checkport(r, value);
+        if (strcmp(w->name, "httpmethod") == 0)
+                return take_method(r, value);
+        if (strcmp(w->name, "scheduler") == 0)
+                return take_scheduler(r, value);
+        if (strcmp(w->name, "netmask") == 0)
+                return take_netmask(r, value);
+        if (strcmp(w->name, "protocol") == 0)
+                return take_protocol(r, value);
+        assert(strcmp(w->name, "load") == 0);
+        /* `load` is obsolete, but is still accepted. */
+        return ldirectord_in_quotes(value, &text, &n) && n
+                       ? 0
+                       : ldirectord_wrong(r,
+                                          "the value of 'load' must be in double quotes and cannot be empty");
+}

@@ -1,0 +1,35 @@
+/* Sets up a real server for direct routing or tunneling: the virtual IP is added to the loopback interface,
+ * and hidden from the network. Used by the `realserver` resource in haven-core.
+ *
+ * IPv6 needs only the address, because a neighbor solicitation is answered only for addresses of the
+ * receiving interface (RFC 4861 7.2.3). IPv4 treats an address as belonging to the whole machine and answers
+ * ARP requests for it on every interface, unless arp_ignore is at least 1 and arp_announce is 2
+ * (Documentation/networking/ip-sysctl.rst). The kernel uses the higher of the values for `all` and for the
+ * interface.
+ *
+ * Several resources ("users") can share these sysctls. A state file records the users and the original
+ * values. The last user restores the values, even after a crash. All functions are synchronous. */
+#pragma once
+
+#include "base/net/ip.h"
+
+#include <stdbool.h>
+
+struct loopback {
+        struct ip ip;
+        const char *device; /* interface on which to hide the address; "" for all */
+        const char *keep;   /* path of the state file, shared by all users on this machine */
+        const char *user;   /* unique name of this user, without whitespace */
+};
+
+#define LOOPBACK_WHY 200
+
+/* Sets the ARP sysctls and then adds the address, skipping whatever is already in place. Returns 1 if
+ * anything had to be changed, 0 if not, or a negative errno. Unless the result is 0, `why` receives a message
+ * for operators. */
+int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY]);
+/* Removes the address, and then restores the sysctls that no other user needs. Safe to call in any state.
+ * Returns 0, or a negative errno with a message in `why`. */
+int loopback_clear(const struct loopback *l, char why[static LOOPBACK_WHY]);
+/* Returns whether this user has set up the address and the address is still on the loopback interface. */
+bool loopback_there(const struct loopback *l);

@@ -1,0 +1,151 @@
+/* Starts haven-nft for a director, collects its output and enforces a timeout. See job.h. */
+#include "resource/director/nft/job.h"
+
+#include "base/handle.h"
+#include "base/child/child.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Timeout of a job. A thousand services take less than ten seconds if they select servers by a hash, and less
+ * than two seconds otherwise. */
+#define JOB_MS     60000
+#define OUTPUT_MAX (8 << 20)
+
+struct nft_job {
+        struct child *child;
+        struct loop_timer *timer;
+        int output;
+        nft_job_fn *on_end;
+        void *user;
+};
+
+static void done(struct nft_job *job)
+{
+        loop_timer_free(job->timer);
+        if (job->output != -1)
+                close(job->output);
+        free(job);
+}
+
+/* Returns the program's whole output as an allocated string. Returns NULL if the output is too large or
+ * cannot be read. */
+static char *said(int fd)
+{
+        struct stat status;
+        char *text = NULL;
+
+        if (fstat(fd, &status) == -1 || status.st_size > OUTPUT_MAX)
+                return NULL;
+        text = calloc(1, (size_t)status.st_size + 1);
+        if (text && pread(fd, text, (size_t)status.st_size, 0) != status.st_size) {
+                free(text);
+                return NULL;
+        }
+        return text;
+}
+
+static void on_exit_of(void *user, int status)
+{
+        struct nft_job *job = user;
+        nft_job_fn *on_end = job->on_end;
+        void *to = job->user;
+        char *text = said(job->output), how[CHILD_STATUS_TEXT], whole[CHILD_STATUS_TEXT + 16];
+
+        snprintf(whole, sizeof(whole), "haven-nft: %s", child_status_format(status, how));
+        done(job);
+        if (status == 0 && text)
+                on_end(to, 0, text);
+        else if (text && text[0]) {
+                text[strcspn(text, "\n")] = '\0';
+                on_end(to, -EREMOTEIO, text);
+        } else
+                on_end(to, -EREMOTEIO, whole);
+        free(text);
+}
+
+static void on_late(void *user)
+{
+        struct nft_job *job = user;
+        nft_job_fn *on_end = job->on_end;
+        void *to = job->user;
+
+        child_forget(job->child, 0);
+        done(job);
+        on_end(to, -ETIMEDOUT,
+               "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed; check whether the machine is overloaded");
+}
+
+/* Creates an in-memory file that contains `bytes`. Unlike a pipe, such a file never blocks the writer.
+ * Returns a descriptor or a negative errno. */
+static int memory_file(const char *bytes, size_t n)
+{
+        int fd = memfd_create("haven-nft", MFD_CLOEXEC);
+
+        if (fd == -1)
+                return -errno;
+        if (n && (write(fd, bytes, n) != (ssize_t)n || lseek(fd, 0, SEEK_SET) == -1)) {
+                close(fd);
+                return -EIO;
+        }
+        return fd;
+}
+
+static int run(struct nft_job *job, uv_loop_t *loop, const char *program, const char *table, const char *word,
+               int input)
+{
+        char *argv[] = {(char *)program, (char *)table, (char *)word, NULL};
+        char *environment[] = {"LC_ALL=C", NULL};
+        struct child_setup setup = {.loop = loop,
+                                    .argv = argv,
+                                    .environment = environment,
+                                    .stdin_fd = input,
+                                    .output_fd = job->output,
+                                    .extra_fd = -1,
+                                    .on_exit = on_exit_of,
+                                    .user = job};
+
+        return child_start(&setup, &job->child);
+}
+
+int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum nft_what what,
+                  const char *input, size_t n, nft_job_fn *on_end, void *user, struct nft_job **ret_job)
+{
+        static const char *const words[] = {
+                [NFT_APPLY] = "apply", [NFT_LOOK] = "look", [NFT_COUNTS] = "counts"};
+        struct nft_job *job = calloc(1, sizeof(*job));
+        int in = -1, error = job ? 0 : -ENOMEM;
+
+        if (!job)
+                return error;
+        *job = (struct nft_job){.output = memory_file(NULL, 0), .on_end = on_end, .user = user};
+        job->timer = loop_timer_new(loop, on_late, job);
+        in = memory_file(input, n);
+        if (job->output < 0 || in < 0 || !job->timer)
+                error = -ENOMEM;
+        if (!error)
+                error = run(job, loop, program, table, words[what], in);
+        if (in >= 0)
+                close(in);
+        if (error) {
+                job->output = job->output < 0 ? -1 : job->output;
+                done(job);
+                return error;
+        }
+        loop_timer_start(job->timer, span_ms(JOB_MS), SPAN_ZERO);
+        *ret_job = job;
+        return 0;
+}
+
+void nft_job_free(struct nft_job *job)
+{
+        if (!job)
+                return;
+        child_release(job->child);
+        done(job);
+}

@@ -1,0 +1,16 @@
+/* The text format in which a director passes tables to haven-nft. The director sends tables rather than
+ * nftables commands, because generating the commands would block haven-core for too long: half a second for a
+ * thousand services that select by hash. Both sides trust the data. */
+#pragma once
+
+#include "resource/director/lb_table.h"
+
+#include <stdio.h>
+
+#define NFT_WIRE_END "end"
+
+/* Writes the fields of the table that ruleset.h needs. */
+void nft_wire_put(const struct table *t, FILE *to);
+/* Reads one table, up to the line NFT_WIRE_END, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On failure, the
+ * table is empty. */
+int nft_wire_get(FILE *from, struct table *ret_table);

@@ -1,0 +1,33 @@
+/* Generates nft(8) commands from a director's table, for kernels without IPVS. Only NAT is supported. This
+ * module only writes text, and does not access the kernel.
+ *
+ * The director has its own nftables table. Each service is a chain that computes a slot number and looks up
+ * the server for that slot in a map (slots.h). Each server is a chain that counts connections and rewrites
+ * the destination. Rule changes do not affect established connections, because the kernel tracks connections
+ * separately from rules. */
+#pragma once
+
+#include "resource/director/lb_table.h"
+
+#include <stdio.h>
+
+struct nft_style {
+        const char *table; /* name of the nftables table */
+        bool masquerade;   /* servers see the director as the client */
+};
+
+#define NFT_WHY 256
+
+/* Returns whether the nftables backend supports the service. If not, `why` receives the reason. */
+bool nft_can(const struct virtual_service *s, char why[static NFT_WHY]);
+
+/* Writes a transaction that replaces the whole table. This takes 20 ms for a hundred services that select by
+ * hash, so haven-core must not call the nft_put_ functions itself. */
+void nft_put_whole(const struct nft_style *style, const struct table *wanted, FILE *to);
+/* Writes a transaction that deletes the table if it exists. */
+void nft_put_nothing(const struct nft_style *style, FILE *to);
+/* Writes a transaction that turns `actual` into `wanted`; both must be sorted. Returns whether anything
+ * differs. Lines of the form "forget NAME" are not nftables commands: they tell haven-nft to delete the
+ * connections of that server (object_names.h). */
+bool nft_put_changes(const struct nft_style *style, const struct table *wanted, const struct table *actual,
+                     FILE *to);

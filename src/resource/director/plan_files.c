@@ -1,0 +1,301 @@
+/* Reads ldirectord files from disk, detects changes to them, and adds their services to a plan. These
+ * functions can block, so haven-core calls them in a worker thread during a reload. */
+#include "resource/director/plan.h"
+
+#include "base/io.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "resource/director/ldirectord/parser.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+#include <unistd.h>
+
+/* --- file contents --- */
+
+/* Opens a regular file, without blocking if the path is a pipe or a device. Returns a descriptor or a
+ * negative errno. */
+static int open_regular(const char *path, struct stat *ret_stat, struct ldirectord_mistake *ret_mistake)
+{
+        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        int error = fd == -1 || fstat(fd, ret_stat) == -1 ? -errno : 0;
+        char *text = ret_mistake->text;
+
+        if (error)
+                snprintf(text, sizeof(ret_mistake->text), "%s", strerror(-error));
+        else if (!S_ISREG(ret_stat->st_mode))
+                snprintf(text, sizeof(ret_mistake->text), "it is not a regular file");
+        else if (ret_stat->st_size > PLAN_FILE_MAX)
+                snprintf(text, sizeof(ret_mistake->text), "it is larger than %d MiB", PLAN_FILE_MAX >> 20);
+        else
+                return fd;
+        if (fd != -1)
+                close(fd);
+        return error ? error : -EINVAL;
+}
+
+/* Reads at most `size` bytes, the size of the file when it was opened. A file that grows in the meantime is
+ * detected as changed later. */
+static int read_bytes(int fd, size_t size, char **ret_bytes, size_t *ret_n)
+{
+        char *bytes = malloc(size + 1);
+
+        if (!bytes)
+                return -ENOMEM;
+        ssize_t n = io_read_up_to(fd, bytes, size);
+        if (n < 0) {
+                free(bytes);
+                return (int)n;
+        }
+        bytes[n] = '\0';
+        *ret_bytes = bytes;
+        *ret_n = (size_t)n;
+        return 0;
+}
+
+/* Returns the FNV-1a hash of the bytes, but never 0. */
+static uint32_t digest_of(const char *bytes, size_t n)
+{
+        uint32_t digest = 2166136261U;
+
+        for (size_t i = 0; i < n; i++)
+                digest = (digest ^ (uint8_t)bytes[i]) * 16777619U;
+        return digest ? digest : 1;
+}
+
+int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
+                   struct ldirectord_mistake *ret_mistake)
+{
+        struct stat st = {0};
+        size_t n = 0;
+
+        *ret_text = NULL;
+        *ret_digest = 0;
+        *ret_mistake = (struct ldirectord_mistake){0};
+        int fd = open_regular(path, &st, ret_mistake);
+        if (fd < 0)
+                return fd;
+        int error = read_bytes(fd, (size_t)st.st_size, ret_text, &n);
+        close(fd);
+        if (error) {
+                snprintf(ret_mistake->text, sizeof(ret_mistake->text), "%s", strerror(-error));
+                return error;
+        }
+        *ret_digest = digest_of(*ret_text, n);
+        error = ldirectord_is_text(*ret_text, n, ret_mistake);
+        if (error) {
+                free(*ret_text);
+                *ret_text = NULL;
+        }
+        return error;
+}
+
+/* Returns true if the file's ctime is old enough to detect the next write. A second write within the same
+ * tick of the file system's clock would not change the ctime. For a recently written file, the caller must
+ * therefore read the contents again instead of relying on stat(). */
+static bool is_settled(const struct stat *st)
+{
+        struct timespec now;
+
+        clock_gettime(CLOCK_REALTIME, &now);
+        return now.tv_sec - st->st_ctim.tv_sec > 1 || now.tv_sec < st->st_ctim.tv_sec;
+}
+
+static bool is_same(const struct plan_file_state *s, const struct stat *st)
+{
+        return s->known && s->device == st->st_dev && s->inode == st->st_ino && s->size == st->st_size &&
+               s->changed.tv_sec == st->st_ctim.tv_sec && s->changed.tv_nsec == st->st_ctim.tv_nsec;
+}
+
+bool plan_file_changed(struct plan_file *f)
+{
+        struct ldirectord_mistake mistake;
+        uint32_t now = f->seen;
+        struct stat st = {0};
+        char *text = NULL;
+
+        int error = stat(f->path, &st);
+        if (error || !is_same(&f->state, &st)) {
+                plan_file_text(f->path, &text, &now, &mistake);
+                free(text);
+        }
+        f->state = (struct plan_file_state){.known = !error && is_settled(&st),
+                                            .device = st.st_dev,
+                                            .inode = st.st_ino,
+                                            .size = st.st_size,
+                                            .changed = st.st_ctim};
+        f->changed = now != f->digest && now == f->seen;
+        f->seen = now;
+        return f->changed;
+}
+
+int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t count)
+{
+        *ret_plan = (struct plan){.file = calloc(count + 1, sizeof(*file))};
+        for (size_t i = 0; ret_plan->file && i < count; i++) {
+                struct plan_file *to = &ret_plan->file[ret_plan->file_count++];
+                *to = file[i];
+                to->text = NULL;
+                to->path = strdup(file[i].path);
+                if (!to->path)
+                        return -ENOMEM;
+        }
+        return ret_plan->file ? 0 : -ENOMEM;
+}
+
+/* --- name resolution --- */
+
+/* Resolves a host name using only /etc/hosts. A DNS query could block haven-core for longer than its cluster
+ * lease lasts. */
+static int find_host(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
+{
+        char line[1024], *rest;
+        FILE *hosts = fopen("/etc/hosts", "re");
+        bool found = false;
+
+        while (hosts && !found && fgets(line, sizeof(line), hosts)) {
+                line[strcspn(line, "#")] = '\0';
+                const char *address = strtok_r(line, " \t\n", &rest), *word = address;
+                if (!address || ip_parse(address, ret_ip) < 0 || ret_ip->family != family)
+                        continue;
+                while (!found && (word = strtok_r(NULL, " \t\n", &rest)))
+                        found = strcasecmp(word, name) == 0;
+        }
+        if (hosts)
+                fclose(hosts);
+        return found ? 0 : -ENOENT;
+}
+
+/* Resolves a port name. This must be thread-safe, because a reload reads the files in a worker thread. */
+static int find_port(void *user, const char *name, uint8_t protocol, uint16_t *ret_port)
+{
+        const char *by = protocol == IPPROTO_UDP ? "udp" : protocol == IPPROTO_TCP ? "tcp" : NULL;
+        struct servent buffer, *found = NULL;
+        char text[2048];
+
+        if (getservbyname_r(name, by, &buffer, text, sizeof(text), &found) != 0 || !found)
+                return -ENOENT;
+        *ret_port = ntohs((uint16_t)found->s_port);
+        return 0;
+}
+
+/* Logs a parser warning. plan_lookup() sets no `append` callback, because havend has its own log and never
+ * writes the log files that ldirectord.cf names. */
+static void log_warn(void *user, int line, const char *text)
+{
+        log_warning("director: %s:%d: %s", (const char *)user, line, text);
+}
+
+struct ldirectord_lookup plan_lookup(const char *path)
+{
+        return (struct ldirectord_lookup){
+                .host = find_host, .port = find_port, .warn = log_warn, .user = (void *)path};
+}
+
+/* --- plans --- */
+
+/* Appends an entry for the file to the plan. Returns NULL if out of memory. */
+static struct plan_file *add_file(struct plan *to, const char *path)
+{
+        struct plan_file *file = reallocarray(to->file, to->file_count + 1, sizeof(*file));
+
+        if (!file)
+                return NULL;
+        to->file = file;
+        file += to->file_count;
+        *file = (struct plan_file){.path = strdup(path)};
+        if (!file->path)
+                return NULL;
+        to->file_count++;
+        return file;
+}
+
+static int put_text(const char *text, const struct ldirectord_lookup *lookup, struct plan_file *to_file,
+                    size_t number, struct plan *to, struct ldirectord_mistake *ret_mistake)
+{
+        struct ldirectord_file file = {0};
+        struct plan plan = {0};
+        int error = ldirectord_read(text, lookup, &file, ret_mistake);
+
+        if (!error)
+                error = ldirectord_plan(&file, lookup, &plan, ret_mistake);
+        to_file->read = !error;
+        to_file->autoreload = file.autoreload;
+        for (size_t i = 0; i < plan.service_count; i++)
+                plan.service[i].file = number;
+        if (!error)
+                error = plan_append(to, &plan);
+        plan_free(&plan);
+        ldirectord_free(&file);
+        return error;
+}
+
+/* Reads one file and adds its services to the plan. Returns 0, or a negative errno with `ret_mistake` set. */
+static int put_file(struct plan *to, const char *path, struct ldirectord_mistake *ret_mistake)
+{
+        const struct ldirectord_lookup lookup = plan_lookup(path);
+        struct plan_file *file = add_file(to, path);
+        char *text;
+
+        *ret_mistake = (struct ldirectord_mistake){0};
+        if (!file)
+                return -ENOMEM;
+        int error = plan_file_text(path, &text, &file->digest, ret_mistake);
+        if (!error)
+                error = put_text(text, &lookup, file, to->file_count - 1, to, ret_mistake);
+        if (!error && strlen(text) <= PLAN_TEXT_MAX)
+                file->text = text;
+        else
+                free(text);
+        return error;
+}
+
+/* Appends the error to `why` as a new line, if the line fits. */
+static void add_mistake(const char *path, const struct ldirectord_mistake *m, int error,
+                        char why[static PLAN_WHY])
+{
+        const char *text = m->text[0] ? m->text : strerror(-error);
+        size_t n = strlen(why);
+        int more =
+                m->line ? snprintf(why + n, PLAN_WHY - n, "%s%s:%d: %s", n ? "\n" : "", path, m->line, text)
+                        : snprintf(why + n, PLAN_WHY - n, "%s%s: %s", n ? "\n" : "", path, text);
+
+        if (n && (size_t)more >= PLAN_WHY - n)
+                why[n] = '\0';
+}
+
+int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY])
+{
+        struct ldirectord_mistake mistake;
+        int worst = 0;
+
+        why[0] = '\0';
+        for (; paths && *paths; paths++) {
+                int error = put_file(to, *paths, &mistake);
+                if (error)
+                        add_mistake(*paths, &mistake, error, why);
+                /* Return -ENOENT only if no other error occurs. Callers treat a missing file as less serious,
+                 * because the file might exist on another node. */
+                if (!worst || worst == -ENOENT)
+                        worst = error ? error : worst;
+        }
+        return worst;
+}
+
+int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
+{
+        *ret_plan = (struct plan){0};
+        snprintf(why, PLAN_WHY, "the ldirectord files are still being read");
+        for (char **path = d->ldirectord; path && *path; path++)
+                if (!add_file(ret_plan, *path))
+                        return -ENOMEM;
+        return PLAN_UNREAD;
+}

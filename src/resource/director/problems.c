@@ -1,0 +1,222 @@
+/* Reports a director's problems to the cluster's problem list: failed virtual services and real servers while
+ * it is active, and failed readiness checks while it is on standby. */
+#include "resource/director/director_internal.h"
+
+#include "base/text.h"
+
+#include <string.h>
+
+#define LISTED_MAX 16 /* maximum number of services, and of servers, reported individually */
+/* A service whose USE_PROVEN servers have no check result yet is not confirmed as down for this long. */
+#define FIRST_CHECK_US span_s(30).us
+
+static const struct problem_type virtual_service_down = {
+        .code = "virtual-service-down",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 3,
+        .remedy =
+                "repair the real servers, or run 'haven undrain' for those that are drained; 'haven lvs' on the active node shows their state",
+};
+
+static const struct problem_type real_server_down = {
+        .code = "real-server-down",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 3,
+        .remedy = "repair the server, or drain it with 'haven drain' while it is out of service",
+};
+
+static const struct problem_type director_not_forwarding = {
+        .code = "director-not-forwarding",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 5,
+        .remedy =
+                "correct the reported error on the active node ('dmesg' may show IPVS or nftables details); "
+                "haven retries automatically. To restore the service sooner, move the group to another node "
+                "with 'haven move'",
+};
+
+static const struct problem_type director_not_ready = {
+        .code = "director-not-ready",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "correct the reported error on that node; 'ipvsadm -Ln' (IPVS) or 'nft list tables' "
+                "(nftables) shows whether the kernel supports load balancing. haven repeats the check automatically",
+};
+
+/* ---- the active director ---- */
+
+struct server_list {
+        const struct real_server *server[LISTED_MAX];
+        size_t count;
+};
+
+/* Formats "CHECK is down: REASON" for a server that has failed a check. Returns false if the server has not
+ * failed one. */
+static bool describe_failure(const struct director *d, size_t service, size_t server,
+                             char text[static PROBLEM_TEXT_SIZE])
+{
+        size_t check = farm_failed_check(d->farm, service, server);
+        char reason[REASON_TEXT];
+        struct check_result result;
+
+        if (check == SIZE_MAX)
+                return false;
+        text_format(text, PROBLEM_TEXT_SIZE, "%s is down: %s", d->plan->check[check].name,
+                    director_check(d, check, &result, reason) ? reason : "no check result is available");
+        return true;
+}
+
+/* Returns whether the service is down. A service that is configured with only a fallback server does not
+ * count as down. */
+static bool is_down(const struct director *d, size_t service)
+{
+        const struct plan_service *p = &d->plan->service[service];
+
+        return (p->server_count > 0 || !p->has_fallback) &&
+               (!farm_service_up(d->farm, service) || farm_working(d->farm, service) == 0);
+}
+
+static void raise_service_down(const struct director *d, size_t service, const struct problem_sink *to)
+{
+        const struct plan_service *p = &d->plan->service[service];
+        char name[VIRTUAL_TEXT], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE] = "";
+        struct problem_sink about = *to;
+        bool unchecked = false;
+
+        for (size_t i = 0; i < p->server_count && !describe_failure(d, service, i, failure); i++)
+                unchecked |=
+                        p->server[i].use == USE_PROVEN && farm_server(d->farm, service, i) == SERVER_DOWN;
+        text_format(object, sizeof(object), "virtual %s", virtual_key_format(&p->service.key, name));
+        about.object = object;
+        struct problem *problem = problem_raise(
+                &about, &virtual_service_down, "%s has %zu of %zu real servers in use and requires %u%s%s%s",
+                name, farm_working(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
+                p->has_fallback ? "; the fallback server answers the clients instead" : "",
+                failure[0] ? "; " : "", failure);
+        if (unchecked && !failure[0] && to->wall_us - problem->since_us < FIRST_CHECK_US)
+                problem->confirmed = false;
+}
+
+static bool is_listed(const struct server_list *listed, const struct real_server *r)
+{
+        for (size_t i = 0; i < listed->count; i++)
+                if (listed->server[i]->port == r->port && ip_equal(&listed->server[i]->ip, &r->ip))
+                        return true;
+        return false;
+}
+
+/* Raises a problem for each failed server of the service. A server that belongs to several services is listed
+ * once. Returns false if the list is full. */
+static bool raise_servers_down(const struct director *d, size_t service, struct server_list *listed,
+                               const struct problem_sink *to)
+{
+        const struct plan_service *p = &d->plan->service[service];
+        char name[SERVER_TEXT], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (size_t i = 0; i < p->server_count; i++) {
+                const struct real_server *r = &p->server[i].real;
+                if (farm_failed_check(d->farm, service, i) == SIZE_MAX || is_listed(listed, r))
+                        continue;
+                if (listed->count == LISTED_MAX)
+                        return false;
+                listed->server[listed->count++] = r;
+                text_format(object, sizeof(object), "real %s", endpoint_format(&r->ip, r->port, name));
+                if (describe_failure(d, service, i, failure))
+                        problem_raise(&about, &real_server_down, "%s", failure);
+        }
+        return true;
+}
+
+/* Raises the problems of all services and servers. The servers of a service that is down are not reported
+ * separately. */
+static void examine_farm(const struct director *d, const struct problem_sink *to)
+{
+        struct problem_sink cluster = *to;
+        struct server_list listed = {0};
+        size_t down = 0;
+        bool all_listed = true;
+
+        cluster.node = "";
+        for (size_t i = 0; i < d->plan->service_count; i++) {
+                if (!is_down(d, i))
+                        all_listed = all_listed && raise_servers_down(d, i, &listed, &cluster);
+                else if (down++ < LISTED_MAX)
+                        raise_service_down(d, i, &cluster);
+        }
+        if (down > LISTED_MAX)
+                problem_raise(
+                        &cluster, &virtual_service_down,
+                        "%zu virtual services are down, of which only %d are listed as separate problems; 'haven lvs' on the active node shows all of them",
+                        down, LISTED_MAX);
+        if (!all_listed)
+                problem_raise(
+                        &cluster, &real_server_down,
+                        "more than %d real servers are down, and the rest are not listed as separate problems; 'haven lvs' on the active node shows all of them",
+                        LISTED_MAX);
+}
+
+/* ---- the standby ---- */
+
+static void on_nft_probed(void *user, int error, const char *text)
+{
+        struct director *d = user;
+
+        d->nft_probe = NULL;
+        if (error)
+                readiness_failed(&d->readiness, instant_now(), &director_not_ready, "cannot use nftables: %s",
+                                 text);
+        else
+                readiness_passed(&d->readiness, instant_now());
+}
+
+static bool would_not_forward(const struct director *d, instant now, char text[static DIRECTOR_SHUT_TEXT])
+{
+        struct table table;
+
+        if (farm_table(d->farm, now, &table) < 0)
+                return false;
+        bool blocked = director_forwarding_is_off(&table, text);
+        table_free(&table);
+        return blocked;
+}
+
+/* Starts the readiness check, which tests whether this standby node could take over. The check always
+ * verifies that IP forwarding is enabled if it is needed. With IPVS, nothing else is tested, because the
+ * preloaded table proves that the kernel supports IPVS. With nftables, a standby node has no table, so the
+ * check verifies that the services are supported and that haven-nft can read the ruleset. */
+static void start_probe(struct director *d, instant now)
+{
+        char why[PLAN_WHY];
+        bool nft = d->backend == &backend_nft;
+
+        if ((nft && !plan_fits_nft(d->plan, why)) || would_not_forward(d, now, why)) {
+                readiness_failed(&d->readiness, now, &director_not_ready, "%s", why);
+        } else if (!nft) {
+                readiness_passed(&d->readiness, now);
+        } else {
+                int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_LOOK, NULL, 0,
+                                          on_nft_probed, d, &d->nft_probe);
+                if (error)
+                        readiness_failed(&d->readiness, now, &director_not_ready, "cannot run %s: %s",
+                                         d->nft.program, strerror(-error));
+        }
+}
+
+void director_problems(struct director *d, const struct problem_sink *to)
+{
+        if (d->active) {
+                readiness_passed(&d->readiness, to->now);
+                if (director_trouble(d)[0])
+                        problem_raise(to, &director_not_forwarding, "%s", director_trouble(d));
+                examine_farm(d, to);
+        } else if (director_tends(d) && d->trouble[0]) {
+                problem_raise(to, &director_not_ready, "%s", d->trouble);
+        } else {
+                if (!d->nft_probe && d->task != TASK_START && readiness_due(&d->readiness, to))
+                        start_probe(d, to->now);
+                readiness_report(&d->readiness, to);
+        }
+}

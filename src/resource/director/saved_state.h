@@ -1,0 +1,44 @@
+/* Saves the director state that must survive a restart of the daemon: which virtual services the director
+ * owns, and which servers are drained. The files have one entry per line. They are in the run directory, so
+ * they do not survive a reboot. */
+#pragma once
+
+#include "resource/director/lb_table.h"
+
+#include <stdio.h>
+
+#define DRAINS_MAX 65536
+
+struct drained {
+        struct ip ip;
+        uint16_t port; /* 0 matches every port */
+
+        /* True if this entry exempts one port from a drain of the whole address. Such an entry comes after
+         * the entry for the address in the list. */
+        bool exception;
+};
+
+struct drains {
+        size_t count, room;
+        struct drained *server;
+        size_t lines; /* lines in the file, a log in which the last entry for a server wins */
+        FILE *file;   /* the file opened for appending, or NULL */
+};
+
+/* Frees the list and resets it to {0}, the empty list. */
+void drains_free(struct drains *d);
+/* Adds a server to the list or removes it. Undraining with port 0 removes all entries for the address.
+ * Returns 0, -ENOMEM, or -ENOSPC if the list already has DRAINS_MAX entries. */
+int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain);
+
+/* Saves a change that drains_set() has just made, by appending a line or by rewriting the file. Returns 0 or
+ * a negative errno. */
+int keep_drain(const char *path, struct drains *d, const struct drained *server, bool drain);
+int keep_services(const char *path, const struct table *t); /* saves only the services' keys */
+/* These two functions load the saved state. An unreadable file yields an empty result, and invalid lines are
+ * skipped. */
+void kept_drains(const char *path, struct drains *ret_drains);
+void kept_services(const char *path, struct table *ret_table);
+
+/* Parses the output of virtual_key_format(). Returns 0 or -EINVAL. */
+int virtual_key_parse(const char *text, struct virtual_key *ret_key);

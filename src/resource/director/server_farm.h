@@ -1,0 +1,73 @@
+/* A farm tracks which real servers of a director are healthy, and computes the desired kernel table from that
+ * state.
+ *
+ * This module performs no I/O. Its inputs are check results, drain requests and the time. After farm_new(),
+ * it allocates only the results that it returns. Services, servers and checks are identified by their indexes
+ * in the plan.
+ *
+ * A server that has no check result yet receives connections, because a director that takes over must serve
+ * clients before its first checks complete. Those checks then detect any server that is down. The exception
+ * is a server marked USE_PROVEN, which must pass its checks first. */
+#pragma once
+
+#include "base/instant.h"
+#include "resource/director/plan.h"
+#include "monitor/check/check_health.h"
+
+struct farm;
+
+/* The state of a real server, which determines its entry in the table. */
+enum server_state {
+        SERVER_UNKNOWN, /* not checked yet, and in use */
+        SERVER_UP,
+        SERVER_SLOW_START, /* recovered; its weight is still rising */
+        SERVER_DOWN,
+        SERVER_DRAINED, /* weight 0 at an operator's request */
+        SERVER_OFF,     /* never used */
+};
+
+/* Creates a farm. `plan` must outlive the farm. Returns NULL if out of memory. */
+struct farm *farm_new(const struct plan *plan);
+void farm_free(struct farm *f);
+const struct plan *farm_plan(const struct farm *f);
+
+/* Records the result of a health check. Returns true if a server changed state. The caller must then update
+ * the services that farm_next_changed() returns. */
+bool farm_hear(struct farm *f, size_t check, enum verdict_state verdict, instant now);
+/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A USE_PROVEN
+ * server normally gets no connections until its checks succeed. If such a server already has a nonzero weight
+ * in the kernel, it passed its checks under the program that added it. The server then stays in use until a
+ * check fails. */
+void farm_find(struct farm *f, const struct table *actual);
+/* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,
+ * the lowest applies. Returns true if the value changed. */
+bool farm_weigh(struct farm *f, size_t check, uint8_t percent);
+/* Drains or undrains a server in every service that uses it; port 0 matches every port. Returns the number of
+ * matching server entries. */
+size_t farm_drain(struct farm *f, const struct ip *ip, uint16_t port, bool drain);
+/* Takes a server into or out of maintenance. A server in maintenance is down regardless of its checks.
+ * Returns true if the setting changed. */
+bool farm_close(struct farm *f, size_t service, size_t server, bool closed);
+/* Advances slow start: queues the affected services for a weight update, and ends slow starts that are
+ * complete. */
+void farm_tick(struct farm *f, instant now);
+/* Returns when farm_tick() must be called next, or INSTANT_NEVER. */
+instant farm_due(const struct farm *f, instant now);
+
+/* Dequeues the next service for which the result of farm_service() might have changed. Returns SIZE_MAX if
+ * there is none. */
+size_t farm_next_changed(struct farm *f);
+/* Computes the desired table entry for service `i`. The caller frees it with service_done(). Returns 0 or
+ * -ENOMEM. */
+int farm_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service);
+/* Computes the whole desired table, sorted. The caller frees it with table_free(). Returns 0 or -ENOMEM. */
+int farm_table(const struct farm *f, instant now, struct table *ret_table);
+
+bool farm_service_up(const struct farm *f, size_t service);
+/* Returns the number of the service's servers that are in use. */
+size_t farm_working(const struct farm *f, size_t service);
+enum server_state farm_server(const struct farm *f, size_t service, size_t server);
+/* Returns the index of a check that has taken the server out of use. Returns SIZE_MAX if there is none, or if
+ * the server is drained or in maintenance. */
+size_t farm_failed_check(const struct farm *f, size_t service, size_t server);
+const char *server_state_name(enum server_state state); /* "unknown", "up", "slow-start", ... */

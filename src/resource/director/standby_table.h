@@ -1,0 +1,39 @@
+/* Computes the part of a director's table that a standby node keeps in its kernel. This module performs no
+ * I/O.
+ *
+ * A standby node normally has the whole table, for two reasons. First, a failover then has nothing left to
+ * set up. Second, the kernel must associate each connection that it receives from the sync daemon with a real
+ * server in the table. It does so only when it first receives the connection (ip_vs_proc_conn()). If the
+ * server is missing at that moment, the connection's packets are never sent into a tunnel
+ * (__ip_vs_get_out_rt()).
+ *
+ * The exception is a node that is itself a real server with direct routing or tunneling. The active director
+ * sends it packets that are still addressed to the virtual IP. With the whole table, the node would balance
+ * these packets a second time, and they would loop between the nodes. For such a service, the node's table
+ * therefore lists only the node itself. The packets then stay on the node with any scheduler, and the
+ * connections that the node served while it was active keep their server. */
+#pragma once
+
+#include "resource/director/server_farm.h"
+
+enum standing {
+        STANDING_WHOLE,
+        STANDING_SELF, /* only this node, which is a real server of the service */
+        /* The service is omitted, because this node has its virtual IP without being one of its real
+         * servers. */
+        STANDING_OUT,
+};
+
+/* Returns whether the address belongs to this machine, or soon will. Must return false for loopback
+ * addresses, which every machine has. */
+typedef bool standby_own_fn(const void *user, const struct ip *ip);
+
+const char *standing_name(enum standing standing); /* "whole", "self" or "out" */
+enum standing standby_standing(const struct plan_service *p, standby_own_fn *own, const void *user);
+/* Computes the table entry that a standby node should have for service `i`. The caller frees it with
+ * service_done(). Returns 0, -ENOENT if the service must be omitted from the table, or -ENOMEM. */
+int standby_service(const struct farm *f, size_t i, instant now, standby_own_fn *own, const void *user,
+                    struct virtual_service *ret_service);
+/* Computes the whole standby table, sorted. The caller frees it with table_free(). Returns 0 or -ENOMEM. */
+int standby_table(const struct farm *f, instant now, standby_own_fn *own, const void *user,
+                  struct table *ret_table);

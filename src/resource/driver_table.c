@@ -1,9 +1,0 @@
-/* Builds the array of drivers from config/resource_list.def. This file contains nothing else, so that a unit
- * test can replace the array. */
-#include "resource/kind.h"
-
-const struct kind *const resource_drivers[] = {
-#define RESOURCE_TYPE(constant, descriptor, driver) &(driver),
-#include RESOURCE_LIST
-#undef RESOURCE_TYPE
-};

@@ -1,0 +1,224 @@
+/* The internal state of a group, for the files group*.c only. All other code uses group.h.
+ *
+ *   group.c              the steps of starting and stopping, and failure handling
+ *   dispatch.c         operations that apply to every resource, and queries
+ *   freeze.c       freezing a group instead of stopping it
+ *   runs_in.c         resources that run in another resource (runs-in)
+ *   lifecycle.c         creating and freeing a group
+ *   maintenance.c  which resources are in maintenance
+ *   live_migration.c      live migration
+ *   commands.c       the commands to start, stop and adopt a group
+ *   stray_resources.c        resources that were started outside haven, and the end of maintenance
+ *   problems.c     the group's entries in the cluster's list of problems
+ *   reload.c       applying a reloaded configuration */
+#pragma once
+
+#include "resource/engine/group/group.h"
+
+enum group_state {
+        GROUP_IDLE, /* No resource is known to be running. */
+        /* The group is not assigned to this node, which is looking for manually started resources and
+         * stopping them. */
+        GROUP_PROBING,
+        GROUP_LOOKING,     /* Probing which resources are running, to adopt them. */
+        GROUP_STARTING,    /* Starting the resources in order. */
+        GROUP_UP,          /* All resources of `part` are running. */
+        GROUP_MENDING,     /* Stopping the failed resource and those after it, to restart them. */
+        GROUP_PAUSED,      /* Waiting before the restart. */
+        GROUP_UNDOING,     /* Stopping all resources after a failed start. */
+        GROUP_STOPPING,    /* Stopping all resources on command. */
+        GROUP_BROKEN,      /* Recovery has failed; the other resources run until the group is stopped. */
+        GROUP_STOP_FAILED, /* A resource cannot be stopped. */
+        GROUP_FREEZING,
+        GROUP_FROZEN, /* Waiting to be resumed or stopped. */
+};
+
+/* A resource that a reload stops. */
+struct group_leaver {
+        struct resource *resource;
+        bool kept; /* The resource stays in the group and will be restarted; otherwise it is freed. */
+};
+
+struct group_run {
+        struct group_run *next; /* The next group in world->groups. */
+        struct resource_world *world;
+        char name[NAME_SIZE];
+        size_t count;
+        struct resource *resource[RESOURCES_MAX];
+        bool never_ready; /* No resource has a `ready` operation, as of the last check. */
+        /* The resources that a reload must stop, in reverse order, before anything else is stopped or
+         * started. */
+        size_t leaving_count;
+        struct group_leaver leaving[2 * RESOURCES_MAX];
+        bool later; /* Another reload is queued, and is carried out after the current one. */
+        /* True while the group still runs as it did before a pending reload: the reload has not stopped or
+         * started anything yet, and no resource has failed. */
+        bool intact;
+        bool stuck;           /* A resource in `leaving` could not be stopped. */
+        bool stop_has_failed; /* A stop has failed since the group was last idle or starting. */
+        /* The reload is on hold, because a dependent group (one that starts after this one) cannot be
+         * stopped. The resources of the old configuration keep running. */
+        bool postponed;
+        /* A reload is restarting resources, and the dependent groups on this node are kept stopped. */
+        bool reloading;
+        bool requested; /* `reloading` was set for `haven restart`, not for a reload. */
+        /* The group must give up starting, because a reload cannot be completed. Either a group on which this
+         * one depends did not start again, or a dependent group cannot be stopped. `why` has the message. */
+        bool abandoned;
+        /* All resources were running when the current probe began. If the probe confirms this, no event is
+         * reported. */
+        bool routine;
+        bool noted; /* Other nodes have been told that the group might be running here. */
+        bool wait_reported;
+        /* For each node, the time at which its note (see stray_resources.c) was first seen to be outdated,
+         * meaning that it was written before that node's haven-core restarted. Zero if the note is current or
+         * there is none. */
+        instant outdated_since[NODES_MAX];
+        /* Since when the group has waited for another node to stop its instance, or 0. */
+        instant waiting_since;
+
+        enum group_state state;
+        struct engine_epoch epoch;
+        enum engine_part part;
+        bool probe;
+        bool foreign; /* The start failed because another host has the address. */
+        /* True if all resources have been running at some time since the last start command. A failure that
+         * cannot be repaired is then reported as ENGINE_FAILED instead of ENGINE_START_FAILED. */
+        bool whole;
+        enum engine_report_kind owed; /* The report to send once the group is up. */
+        bool released;                /* The current stop has reported ENGINE_RELEASED. */
+        bool early;                   /* See engine_release_early(). */
+        bool again;                   /* Start the group again once it has stopped. */
+        bool ended; /* The last run ended with ENGINE_ENDED, so the next start keeps the restart count. */
+        bool data;  /* The group has `exclusive = data`: no resource may run on two nodes. */
+        /* How many times in a row a stray resource had to be stopped. `stray_at` is the time of the last
+         * stop. */
+        unsigned strays;
+        instant stray_at;
+        size_t mend_from; /* A recovery stops the resource at this index and those after it. */
+        char why[RESOURCE_TEXT + 128];
+
+        /* The maintenance settings in effect. `maintenance.group` is also true while the whole cluster is in
+         * maintenance. */
+        struct engine_maintenance maintenance;
+        bool ignores_failures; /* The group has `on-failure = ignore`. */
+        bool recovering;       /* Resources are being restarted after a failure. */
+        int restart_max;
+        span restart_window;
+        size_t restart_count;
+        instant *restarts; /* The times of the last `restart_max` restarts, oldest first. */
+        struct loop_timer *pause;
+        struct loop_timer *turn; /* Continues the steps in a later iteration of the event loop. */
+
+        /* Checks whether the group's notify program and health check commands can be run on this node. */
+        struct prerequisites *prerequisites;
+
+        struct group_migration *migration;
+        bool start_forbidden; /* See engine_forbid_start(). */
+
+        bool freeze_invalid; /* A reload has changed the frozen group, and this has not been reported yet. */
+
+        unsigned nonlocal_bind; /* The address families for which the group needs nonlocal_bind.h. */
+
+        bool stepping, step_again;
+        group_report_fn *on_report;
+        void *user;
+};
+
+/* Changes `state`. No other code may assign that field. */
+void group_set_state(struct group_run *g, enum group_state state);
+/* Runs the state machine until it has to wait for an event. */
+void group_step(struct group_run *g);
+/* Returns true if stopping the group requires stopping `r`. With `unknown`, this includes a resource that has
+ * not been probed yet. */
+bool group_must_stop(const struct resource *r, bool unknown);
+/* Applies the restart limit and the settings `on-failure` and `exclusive` from `config`. Restarts that were
+ * already used stay counted. Returns 0, or -ENOMEM without changing anything. */
+int group_take_budget(struct group_run *g, const struct config_group *config);
+void group_report(struct group_run *g, enum engine_report_kind kind, const char *text);
+void group_report_note(struct group_run *g, enum resource_kind resource, const char *text);
+/* Returns true if the group is being adopted, started or recovered. */
+bool group_is_rising(const struct group_run *g);
+/* Stops the resource, unless it is already stopping or has to wait. Returns true if another step should
+ * follow immediately. */
+bool group_stop_one(struct group_run *g, struct resource *r);
+void group_start_again(struct group_run *g);
+/* The callbacks of the timers `pause` and `turn`. */
+void group_on_pause(void *user);
+void group_on_turn(void *user);
+/* Schedules another step after a short delay, to poll conditions of other groups and other nodes. */
+void group_poll(struct group_run *g);
+
+/* Works on the resources that a reload must stop (`leaving`); defined in reload.c. Returns false if the
+ * reload has nothing left to do, so that the caller can continue with its own step. Otherwise returns true,
+ * and the caller must return `*ret_more`, which says whether another step should follow immediately. */
+bool group_leaving_step(struct group_run *g, bool *ret_more);
+/* Returns true if a reload of this group has to wait until its dependent groups have stopped. If a dependent
+ * group cannot be stopped, the function sets `postponed`. If this group is then no longer fully running
+ * (`intact` is false), the function also sets `abandoned`. */
+bool group_waits_for_dependents(struct group_run *g);
+/* Returns true if a reload is restarting a group on which this one depends. */
+bool group_waits_for_prerequisite(const struct group_run *g);
+/* Ends the reload, because the group is up again or will not come up. */
+void group_end_reloading(struct group_run *g);
+
+/* Prepares the stop of `r` if `r` runs inside another resource, its host (runs_in.c). Returns false if `r`
+ * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
+ * whether another step should follow immediately. */
+bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more);
+/* Returns true if the failed stop of `r` is not final, because its host has failed and is stopped next. */
+bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r);
+
+/* Defined in freeze.c. */
+bool group_step_freezing(struct group_run *g);
+/* Returns true if a stop reports ENGINE_RELEASED without waiting for `r`. */
+bool group_stops_after_release(const struct group_run *g, const struct resource *r);
+/* Reports that a group that is frozen or is being frozen must be stopped. */
+void group_freeze_failed(struct group_run *g, const char *why);
+/* Like group_freeze_failed(), for a reload. The report must wait until haven-core has finished the reload, so
+ * group_freeze_turn() sends it in the next iteration of the event loop. */
+void group_freeze_invalidate(struct group_run *g);
+void group_freeze_turn(struct group_run *g);
+/* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to stop. */
+void group_thaw(struct group_run *g);
+
+/* Defined in maintenance.c. */
+/* Returns true if the whole group is in maintenance on this node. */
+bool group_in_maintenance(const struct group_run *g);
+/* Returns true if the recovery of the resources from index `from` on must wait for the end of maintenance. */
+bool group_defers_recovery(const struct group_run *g, size_t from);
+
+/* Returns true if the group, or a running group that would restart with it, has a resource in maintenance
+ * (reload.c). */
+bool group_restart_meets_maintenance(const struct group_run *g);
+
+/* Defined in live_migration.c. */
+int group_migration_new(struct group_run *g);
+void group_migration_free(struct group_migration *m);
+bool group_is_migrating(const struct group_run *g);
+/* Completes a live migration on its target node. If the resource has arrived, it is adopted; otherwise it is
+ * stopped and started afresh. Returns false if no migration is in progress. */
+bool group_migration_completes(struct group_run *g);
+/* Cancels a migration, because the group is about to stop. */
+void group_migration_cancel(struct group_run *g);
+bool group_migration_delays_stop(const struct group_run *g);
+/* Returns true if a migration from or to this node is in progress and within its timeouts. */
+bool group_migration_delays_shutdown(const struct group_run *g);
+
+/* Defined in stray_resources.c. */
+void group_probe(struct group_run *g);
+bool group_step_probing(struct group_run *g);
+void group_on_stray(struct group_run *g, struct resource *r);
+/* Handles a stray resource that could not be stopped. */
+void group_on_stray_stuck(struct group_run *g);
+void group_publish_note(struct group_run *g);
+/* Returns true if `r` must not start yet, because it might be running on another node. If `r` is NULL, the
+ * question applies to any resource. */
+bool group_waits_for_other_node(struct group_run *g, struct resource *r);
+
+/* Carries out a queued reload, once the current reload has no more resources to stop. */
+void group_reload_done(struct group_run *g);
+/* The event callback for resource_new(). `user` is the group. */
+void group_on_resource(void *user, struct resource *r, enum resource_event event, const char *text);
+/* Returns true if a resource has to catch up before the old owner may stop. */
+bool group_catches_up(struct group_run *g);

@@ -1,0 +1,318 @@
+/* Live migration of a group's only resource, with the OCF actions migrate_to and migrate_from. The cluster
+ * state machine decides when each step runs (src/cluster/groups/migration.c).
+ *
+ * While the resource might be on either node, its state is RESOURCE_UNKNOWN. It is then not monitored, but
+ * stopping the group does run its stop action. */
+#include "resource/engine/group/group_internal.h"
+
+#include "resource/agent/agent.h"
+#include "base/text.h"
+#include "resource/engine/exec/program.h"
+#include "resource/types/ocf/crm_tools.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define POLL        span_ms(20)
+#define KILL_WAIT   span_s(5)
+#define CGROUP_NAME "migrate_to"
+
+enum stage {
+        STAGE_IDLE,
+        STAGE_QUEUED,  /* The step waits for a health check to finish. */
+        STAGE_RUNNING, /* The agent is running. */
+        STAGE_KILLING, /* migrate_to has failed, and its remaining processes are being killed. */
+        STAGE_PROBING, /* After the kill, the agent checks whether the resource is still here. */
+};
+
+struct group_migration {
+        struct group_run *group;
+        enum engine_migration_step step;
+        enum stage stage;
+        bool active;  /* The resource is in transit. */
+        bool arrived; /* migrate_from has succeeded. */
+        bool aborted;
+        struct action *action;
+        struct loop_timer *timer;
+        instant kill_deadline;
+        instant end_expected; /* By this time, the actions on both nodes have ended or timed out. */
+        char peer[NAME_SIZE];
+        char failure[PROGRAM_TEXT + 128];
+};
+
+static const char *const verbs[] = {[ENGINE_MIGRATE_PREPARE] = "validate-all",
+                                    [ENGINE_MIGRATE_TO] = "migrate_to",
+                                    [ENGINE_MIGRATE_FROM] = "migrate_from"};
+
+/* Returns the group's only resource, or NULL if a reload has made the group unsuitable for migration. */
+static struct program *program_of(const struct group_run *g)
+{
+        return g->count == 1 && g->resource[0]->kind == &kind_ocf ? (struct program *)g->resource[0] : NULL;
+}
+
+/* Returns the cgroup for migrate_to. It lies below the resource's cgroup, so that the action can be killed
+ * separately, even by the next haven-core. */
+static const char *sender_cgroup(const struct program *p, char path[static CGROUP_PATH])
+{
+        path[0] = '\0';
+        if (p->cgroup[0])
+                text_format(path, CGROUP_PATH, "%s/" CGROUP_NAME, p->cgroup);
+        return path;
+}
+
+static bool is_source(const struct group_migration *m)
+{
+        return m->step == ENGINE_MIGRATE_TO || m->step == ENGINE_MIGRATE_ABORT;
+}
+
+static void finish(struct group_migration *m, enum engine_report_kind kind)
+{
+        m->stage = STAGE_IDLE;
+        if (is_source(m) && kind != ENGINE_MIGRATED)
+                m->active = false;
+        group_report(m->group, kind, m->failure);
+}
+
+static void kill_sender(struct group_migration *m)
+{
+        char path[CGROUP_PATH];
+
+        resource_cgroup_kill(sender_cgroup(program_of(m->group), path));
+        m->stage = STAGE_KILLING;
+        m->kill_deadline = instant_add(instant_now(), KILL_WAIT);
+        loop_timer_set(m->timer, POLL);
+}
+
+static void fail(struct group_migration *m, const char *cause)
+{
+        text_format(m->failure, sizeof(m->failure), "action %s: %s", verbs[m->step], cause);
+        if (m->step == ENGINE_MIGRATE_TO)
+                kill_sender(m);
+        else
+                finish(m, ENGINE_NOT_MIGRATED);
+}
+
+static void on_done(void *user, const struct action_result *result)
+{
+        struct group_migration *m = user;
+        struct program *p = program_of(m->group);
+        char text[PROGRAM_TEXT], path[CGROUP_PATH];
+        bool optional = m->step == ENGINE_MIGRATE_PREPARE && program_exit(result) == AGENT_NOT_IMPLEMENTED;
+
+        m->action = NULL;
+        if (p)
+                resource_cgroup_remove(sender_cgroup(p, path));
+        if (!m->active || !p) {
+                group_step(m->group); /* A stop might be waiting for this action. */
+        } else if (action_succeeded(result) || optional) {
+                resource_set_seen(&p->r, true);
+                m->arrived = m->step == ENGINE_MIGRATE_FROM;
+                finish(m, ENGINE_MIGRATED);
+        } else if (m->aborted) {
+                fail(m, "canceled, because the target node can no longer accept the resource");
+        } else if (result->timed_out && m->step == ENGINE_MIGRATE_TO) {
+                fail(m, "timed out (setting 'migration-timeout')");
+        } else {
+                fail(m, p->how->explain(p, PROGRAM_START, result, text));
+        }
+}
+
+static int run_agent(struct group_migration *m, struct program *p)
+{
+        const struct engine_setup *setup = &p->r.world->setup;
+        const char *self = setup->config->node[setup->self].name;
+        char agent[AGENT_PATH], cgroup[CGROUP_PATH], source[NAME_SIZE + 48], target[NAME_SIZE + 48];
+        bool sends = is_source(m);
+        struct config_resource config = p->r.config;
+
+        /* At check level 10 (OCF_CHECK_LEVEL), the agent's validate-all action examines the node, and not
+         * only the parameters. */
+        config.ocf.check_level = 10;
+        text_format(source, sizeof(source), "OCF_RESKEY_CRM_meta_migrate_source=%s", sends ? self : m->peer);
+        text_format(target, sizeof(target), "OCF_RESKEY_CRM_meta_migrate_target=%s", sends ? m->peer : self);
+        const struct agent_call call = {.resource = &config,
+                                        .action = verbs[m->step],
+                                        .timeout = sends ? config.ocf.migration_timeout
+                                                         : p->how->limit(p, PROGRAM_START),
+                                        .node = self,
+                                        .tools = tools_for_agent(&p->r),
+                                        .more = (char *[]){source, target, NULL}};
+        struct action_want want = {.argv = (char *[]){agent, (char *)call.action, NULL},
+                                   .cgroup = sends ? sender_cgroup(p, cgroup) : p->cgroup,
+                                   .timeout = call.timeout};
+
+        agent_path(config.ocf.agent, agent);
+        agent_make_notes();
+        if (p->cgroup[0] &&
+            (resource_cgroup_make(p->cgroup) != 0 || resource_cgroup_make(want.cgroup) != 0)) {
+                p->cgroup[0] = '\0';
+                want.cgroup = "";
+        }
+        want.env = agent_environment(&call);
+        int error = want.env ? action_run(setup->loop, &want, on_done, m, &m->action) : -ENOMEM;
+        strings_free((char **)want.env);
+        return error;
+}
+
+static void begin_step(struct group_migration *m, struct program *p)
+{
+        if (is_source(m) && (m->group->state != GROUP_UP || p->r.state != RESOURCE_STARTED)) {
+                text_copy(m->failure, sizeof(m->failure), "the resource has failed or is being restarted");
+                finish(m, ENGINE_MIGRATION_LOST);
+                return;
+        }
+        m->end_expected = instant_add(
+                instant_now(), span_add(p->r.config.ocf.migration_timeout, p->how->limit(p, PROGRAM_START)));
+        p->r.state = RESOURCE_UNKNOWN;
+        p->r.unclear = false;
+        text_format(p->r.text, sizeof(p->r.text), "live migration %s %s", is_source(m) ? "to" : "from",
+                    m->peer);
+        if (m->step == ENGINE_MIGRATE_ABORT) {
+                text_copy(m->failure, sizeof(m->failure), "haven-core was restarted during the migration");
+                if (p->cgroup[0])
+                        kill_sender(m);
+                /* Without a cgroup, the agent cannot be found, and might still complete the migration. */
+                else
+                        finish(m, ENGINE_MIGRATION_LOST);
+                return;
+        }
+        m->stage = STAGE_RUNNING;
+        int error = m->aborted ? -ECANCELED : run_agent(m, p);
+        if (error)
+                fail(m, strerror(-error));
+}
+
+static void on_timer(void *user)
+{
+        struct group_migration *m = user;
+        struct program *p = program_of(m->group);
+        char path[CGROUP_PATH];
+
+        if (!p) {
+                text_copy(m->failure, sizeof(m->failure),
+                          "live migration requires a group with exactly one ocf resource");
+                finish(m, is_source(m) ? ENGINE_MIGRATION_LOST : ENGINE_NOT_MIGRATED);
+        } else if (m->stage == STAGE_QUEUED && !p->action && p->r.state != RESOURCE_LOOKING) {
+                begin_step(m, p);
+        } else if (m->stage == STAGE_KILLING && !cgroup_populated(sender_cgroup(p, path))) {
+                resource_cgroup_remove(path);
+                m->stage = STAGE_PROBING;
+                loop_timer_set(m->timer, POLL);
+                resource_look(&p->r, false);
+        } else if (m->stage == STAGE_KILLING && instant_reached(instant_now(), m->kill_deadline)) {
+                finish(m, ENGINE_MIGRATION_LOST);
+        } else if (m->stage == STAGE_PROBING && p->r.state != RESOURCE_LOOKING) {
+                finish(m, p->r.state == RESOURCE_STARTED ? ENGINE_NOT_MIGRATED : ENGINE_MIGRATION_LOST);
+        } else {
+                loop_timer_set(m->timer, POLL);
+        }
+}
+
+int group_migration_new(struct group_run *g)
+{
+        g->migration = calloc(1, sizeof(*g->migration));
+        if (!g->migration)
+                return -ENOMEM;
+        g->migration->group = g;
+        g->migration->timer = loop_timer_new(g->world->setup.loop, on_timer, g->migration);
+        return g->migration->timer ? 0 : -ENOMEM;
+}
+
+void group_migration_free(struct group_migration *m)
+{
+        if (!m)
+                return;
+        action_free(m->action);
+        loop_timer_free(m->timer);
+        free(m);
+}
+
+void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engine_migration_step step,
+                       const char *peer)
+{
+        struct group_migration *m = g->migration;
+
+        if (step == ENGINE_MIGRATE_ABORT && m->active) {
+                m->aborted = true;
+                if (m->action)
+                        action_end(m->action);
+                return;
+        }
+        g->epoch = epoch;
+        /* Treat the group as up on the target node, because an idle group would regard the arriving resource
+         * as started outside haven and stop it. */
+        if (step == ENGINE_MIGRATE_PREPARE) {
+                g->part = ENGINE_WARM;
+                group_set_state(g, GROUP_UP);
+        }
+        m->step = step;
+        m->stage = STAGE_QUEUED;
+        m->active = true;
+        m->arrived = m->aborted = false;
+        m->failure[0] = '\0';
+        text_copy(m->peer, sizeof(m->peer), peer);
+        loop_timer_set(m->timer, SPAN_ZERO);
+}
+
+void group_run_forbid_start(struct group_run *g, bool forbidden)
+{
+        g->start_forbidden = forbidden;
+}
+
+const char *group_run_migration_state(const struct group_run *g)
+{
+        return !g->migration->active ? NULL : is_source(g->migration) ? "stopping" : "starting";
+}
+
+bool group_is_migrating(const struct group_run *g)
+{
+        return g->migration->active;
+}
+
+bool group_migration_delays_shutdown(const struct group_run *g)
+{
+        return g->migration->active && instant_before(instant_now(), g->migration->end_expected);
+}
+
+bool group_migration_completes(struct group_run *g)
+{
+        struct group_migration *m = g->migration;
+
+        if (!m->active)
+                return false;
+        m->active = false;
+        if (m->arrived) {
+                group_run_adopt(g, g->epoch);
+                return true;
+        }
+        /* Stop the resource before starting it, because an incomplete instance might answer the agent's probe
+         * like a working one. */
+        for (size_t i = 0; i < g->count; i++)
+                g->resource[i]->unclear = true;
+        g->whole = false;
+        g->restart_count = g->mend_from = 0;
+        group_set_state(g, GROUP_MENDING);
+        group_step(g);
+        return true;
+}
+
+void group_migration_cancel(struct group_run *g)
+{
+        struct group_migration *m = g->migration;
+        const struct program *p = program_of(g);
+        char path[CGROUP_PATH];
+
+        m->active = false;
+        m->stage = STAGE_IDLE;
+        loop_timer_clear(m->timer);
+        if (m->action)
+                action_kill(m->action);
+        if (p && cgroup_populated(sender_cgroup(p, path)))
+                resource_cgroup_kill(path);
+}
+
+bool group_migration_delays_stop(const struct group_run *g)
+{
+        return g->migration->action != NULL;
+}

@@ -1,0 +1,65 @@
+/* Determines which resources of a group are in maintenance, and which recoveries must wait until maintenance
+ * ends. */
+#include "resource/engine/group/group_internal.h"
+
+#include "base/text.h"
+
+bool group_in_maintenance(const struct group_run *g)
+{
+        return g->maintenance.group || g->maintenance.node;
+}
+
+void group_run_mark_maintenance(struct group_run *g)
+{
+        uint32_t only = g->maintenance.resource;
+
+        for (size_t i = 0; i < g->count; i++)
+                g->resource[i]->maintenance =
+                        group_in_maintenance(g) || (only && only == text_id(g->resource[i]->config.name));
+}
+
+bool group_run_maintenance(struct group_run *g, struct engine_maintenance now)
+{
+        struct engine_maintenance was = g->maintenance;
+
+        if (was.group == now.group && was.node == now.node && was.resource == now.resource)
+                return false;
+        g->maintenance = now;
+        group_run_mark_maintenance(g);
+        if (group_in_maintenance(g))
+                group_run_forget_probes(g);
+        else if (was.group || was.node || was.resource)
+                group_run_resume(g);
+        return true;
+}
+
+/* Besides maintenance of the whole group, maintenance of a single resource can defer a recovery in two ways.
+ * First, the recovery restarts all resources from index `from` on, so it must wait if one of those is in
+ * maintenance. Second, it must wait while an earlier resource is in maintenance and not running, because the
+ * later resources cannot work without that one. */
+bool group_defers_recovery(const struct group_run *g, size_t from)
+{
+        for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
+                if (g->resource[i]->maintenance && (i >= from || g->resource[i]->state != RESOURCE_STARTED))
+                        return true;
+        return group_in_maintenance(g);
+}
+
+bool group_run_has_maintenance(const struct group_run *g)
+{
+        return group_defers_recovery(g, 0);
+}
+
+/* Maintenance forbids a change only if the group is active on this node, because otherwise the reload starts
+ * and stops nothing here. A group also counts as active if it has a database, mirror or promotable agent,
+ * because these keep a replica running on every node. */
+bool group_run_maintenance_forbids_change(const struct group_run *g)
+{
+        bool active = g->state != GROUP_IDLE;
+
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
+                active |= r->kind->copies || r->kind->follow || config_as_ocf(&r->config)->promotable;
+        }
+        return active && group_restart_meets_maintenance(g);
+}

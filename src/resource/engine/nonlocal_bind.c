@@ -1,0 +1,124 @@
+/* Enables and restores the sysctls ip_nonlocal_bind. A file in the run directory records that haven has
+ * enabled one, so that haven never disables a sysctl that the administrator has set. */
+#include "resource/engine/nonlocal_bind.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "resource/engine/group/group_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+/* A set of address families has bit i for families[i]. */
+static const char *const families[] = {"ipv4", "ipv6"};
+
+/* Returns the families of the addresses that the group has yet to add after starting a program. A group that
+ * is up can lack its addresses because only its warm part has been started. */
+static unsigned families_needed(const struct group_run *g)
+{
+        bool program = false;
+        unsigned needed = 0;
+
+        if (g->world->setup.config->no_nonlocal_bind || (g->state != GROUP_STARTING && g->state != GROUP_UP))
+                return 0;
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
+                bool address = resource_type_of(&r->config)->is_address;
+                if (program && address && r->state != RESOURCE_STARTED)
+                        needed |= 1U << (config_resource_ip(&r->config)->family == AF_INET6);
+                program |= resource_type_of(&r->config)->runs_user_program;
+        }
+        return needed;
+}
+
+static const char *record_path(const struct resource_world *w, const char *family, char path[static PATH_MAX])
+{
+        text_format(path, PATH_MAX, "%s/nonlocal-bind.%s", w->setup.run_dir, family);
+        return path;
+}
+
+static int open_sysctl(const char *family, int flags)
+{
+        char path[64];
+
+        text_format(path, sizeof(path), "/proc/sys/net/%s/ip_nonlocal_bind", family);
+        return open(path, flags | O_CLOEXEC);
+}
+
+/* Returns 0 or a negative errno. */
+static int write_sysctl(const char *family, const char *digit)
+{
+        int fd = open_sysctl(family, O_WRONLY);
+        int error = fd == -1 || write(fd, digit, 1) == -1 ? -errno : 0;
+
+        if (fd != -1)
+                close(fd);
+        return error;
+}
+
+static bool is_disabled(const char *family)
+{
+        char value = '1';
+        int fd = open_sysctl(family, O_RDONLY);
+        bool disabled = fd != -1 && read(fd, &value, 1) == 1 && value == '0';
+
+        if (fd != -1)
+                close(fd);
+        return disabled;
+}
+
+static void enable(const struct resource_world *w, const char *family)
+{
+        static bool warned;
+        char path[PATH_MAX];
+
+        if (!is_disabled(family))
+                return;
+        int fd = open(record_path(w, family, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        int error = fd == -1 ? -errno : write_sysctl(family, "1");
+        if (fd != -1)
+                close(fd);
+        if (!error)
+                return;
+        unlink(path);
+        if (!warned)
+                log_info(
+                        "cannot enable the sysctl net.%s.ip_nonlocal_bind: %s; a service that binds to a virtual IP "
+                        "must be listed after that address in its group",
+                        family, strerror(-error));
+        warned = true;
+}
+
+static void restore(const struct resource_world *w, const char *family)
+{
+        char path[PATH_MAX];
+
+        if (access(record_path(w, family, path), F_OK) == 0 && write_sysctl(family, "0") == 0)
+                unlink(path);
+}
+
+void nonlocal_bind_update(struct group_run *g, bool ending)
+{
+        unsigned before = g->nonlocal_bind, others = 0;
+
+        g->nonlocal_bind = ending ? 0 : families_needed(g);
+        if (g->nonlocal_bind == before)
+                return;
+        for (const struct group_run *o = g->world->groups; o; o = o->next)
+                others |= o == g ? 0 : o->nonlocal_bind;
+        for (size_t i = 0; i < COUNT(families); i++) {
+                if (g->nonlocal_bind & ~before & 1U << i)
+                        enable(g->world, families[i]);
+                else if (before & ~g->nonlocal_bind & ~others & 1U << i)
+                        restore(g->world, families[i]);
+        }
+}
+
+void nonlocal_bind_recover(const struct resource_world *w)
+{
+        for (size_t i = 0; w->setup.run_dir && i < COUNT(families); i++)
+                restore(w, families[i]);
+}

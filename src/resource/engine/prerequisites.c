@@ -1,0 +1,404 @@
+/* Schedules the probes of prerequisites on worker threads, and determines which paths other resources
+ * provide. */
+#include "resource/engine/prerequisites.h"
+
+#include "base/text.h"
+#include "base/child/worker.h"
+#include "base/problem/readiness.h"
+#include "resource/engine/group/group.h"
+#include "resource/engine/prerequisites_probe.h"
+
+#include <limits.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define INTERVAL        span_s(20)
+#define CHECK_USERS_MAX 64
+#define THREADS_MAX     8 /* A hung disk or name service cannot tie up more threads than this. */
+
+struct job {
+        struct job *next;            /* The next job in the queue. */
+        struct prerequisites *owner; /* NULL if the resource has been freed. */
+        uv_loop_t *loop;
+        struct beside *thread; /* NULL while the job is queued. */
+        struct prerequisites_probe probe;
+};
+
+struct prerequisites {
+        struct readiness readiness;
+        struct job *job;
+};
+
+/* The queue and the thread count are global, because a hung thread can outlive its resource and its
+ * engine. */
+static struct job *queue;
+static int thread_count;
+
+static const struct problem_type program_unusable = {
+        .code = "program-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, make sure that the program and its interpreter are installed and executable, and that a script begins with #! and has Unix (LF) line endings",
+};
+
+static const struct problem_type user_missing = {
+        .code = "user-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "create the user on that node, or repair the node's name service",
+};
+
+static const struct problem_type path_unusable = {
+        .code = "path-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "create the directory or file on that node, or correct its permissions",
+};
+
+static const struct problem_type device_missing = {
+        .code = "device-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, attach the device or load its kernel module; if it is the wrong device, correct its name in the configuration",
+};
+
+static const struct problem_type *const problem_of[] = {
+        [PREREQUISITE_PROGRAM] = &program_unusable,      [PREREQUISITE_USER] = &user_missing,
+        [PREREQUISITE_RUN_AS] = &user_missing,           [PREREQUISITE_DIRECTORY] = &path_unusable,
+        [PREREQUISITE_DEVICE] = &device_missing,         [PREREQUISITE_FILE] = &path_unusable,
+        [PREREQUISITE_UNIT_PROGRAM] = &program_unusable,
+};
+
+/* ---- Paths that other resources provide ---- */
+
+/* Writes the mount point of a systemd mount unit to `path`. For example, "srv-my\x2ddata.mount" mounts
+ * /srv/my-data. Does nothing for other units. */
+static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
+{
+        const char *end = strrchr(unit, '.');
+
+        if (!end || strcmp(end, ".mount") != 0)
+                return;
+        *path++ = '/';
+        for (; unit < end; unit++) {
+                if (end - unit >= 4 && strncmp(unit, "\\x", 2) == 0) {
+                        *path++ = (char)strtol((char[]){unit[2], unit[3], '\0'}, NULL, 16);
+                        unit += 3;
+                } else {
+                        *path++ = (char)(*unit == '-' ? '/' : *unit);
+                }
+        }
+        *path = '\0';
+}
+
+/* Returns true if the resource mounts or fills a directory that is known from the configuration, and writes
+ * that directory to `path`. */
+static bool provides_directory(const struct config_resource *c, char path[static PATH_MAX])
+{
+        path[0] = '\0';
+        if (c->kind == RESOURCE_MIRROR) {
+                text_copy(path, PATH_MAX, c->name);
+        } else if (c->kind == RESOURCE_SERVICE) {
+                mount_unit_directory(c->service.unit, path);
+        } else if (c->kind == RESOURCE_SCRIPT) {
+                if (strcmp(basename(c->script.argv[0]), "Filesystem") == 0 && c->script.argv[1] &&
+                    c->script.argv[2])
+                        text_copy(path, PATH_MAX, c->script.argv[2]);
+        } else if (resource_type_of(c)->mount_point) {
+                resource_type_of(c)->mount_point(c, path);
+        }
+        return path[0] == '/';
+}
+
+/* Marks the groups that `group` starts after, directly or through other groups. */
+static void mark_earlier_groups(const struct config *config, int group, bool earlier[static GROUPS_MAX])
+{
+        for (bool added = true; added;) {
+                added = false;
+                for (int g = 0; g < (int)config->group_count; g++)
+                        for (char **name = config->group[g].after;
+                             (g == group || earlier[g]) && name && *name; name++) {
+                                int first = config_find_group(config, *name);
+                                if (first >= 0 && !earlier[first])
+                                        added = earlier[first] = true;
+                        }
+        }
+}
+
+static bool add_mount_point(struct prerequisites_probe *probe, size_t *count, const char *path)
+{
+        char **list = reallocarray(probe->mount_points, *count + 2, sizeof(*list));
+
+        if (!list)
+                return false;
+        probe->mount_points = list;
+        list[*count + 1] = NULL;
+        list[*count] = strdup(path);
+        return list[(*count)++];
+}
+
+/* Records in `probe` which directories other resources provide. Considers the resources before `r` in its
+ * group, and those of all other groups. Returns false if memory runs out. */
+static bool find_providers(struct prerequisites_probe *probe, const struct resource *r)
+{
+        const struct config *config = r->world->setup.config;
+        int own = config_find_group(config, r->group);
+        bool earlier[GROUPS_MAX] = {false};
+        char path[PATH_MAX];
+        size_t count = 0;
+
+        mark_earlier_groups(config, own, earlier);
+        for (int g = 0; g < (int)config->group_count; g++)
+                probe->is_active |=
+                        (g == own || earlier[g]) && !group_is_idle(r->world, config->group[g].name);
+        for (int g = 0; g < (int)config->group_count; g++)
+                for (size_t i = 0; i < config->group[g].resource_count; i++) {
+                        const struct config_resource *c = &config->group[g].resource[i];
+                        if (g == own && c->kind == r->config.kind && strcmp(c->name, r->config.name) == 0)
+                                break;
+                        if (!provides_directory(c, path))
+                                probe->has_unknown_provider |=
+                                        (g == own || earlier[g]) && resource_type_of(c)->runs_user_program;
+                        else if (!add_mount_point(probe, &count, path))
+                                return false;
+                }
+        return true;
+}
+
+/* ---- Jobs ---- */
+
+static void job_free(void *user)
+{
+        struct job *job = user;
+
+        for (size_t i = 0; i < job->probe.count; i++)
+                free((char *)job->probe.list[i].name);
+        free(job->probe.list);
+        strings_free(job->probe.mount_points);
+        strings_free(job->probe.environment);
+        free(job);
+}
+
+static struct job *job_new(const struct resource *r, const struct prerequisite *list, size_t count)
+{
+        struct job *job = calloc(1, sizeof(*job));
+
+        if (!job)
+                return NULL;
+        struct prerequisites_probe *probe = &job->probe;
+        job->loop = r->world->setup.loop;
+        probe->list = calloc(count + 1, sizeof(*list));
+        probe->mount_points = strings_copy(NULL);
+        probe->environment = resource_environment(r, false);
+        bool complete = probe->list && probe->mount_points && probe->environment && find_providers(probe, r);
+        for (size_t i = 0; complete && i < count; i++) {
+                if (!list[i].name || !list[i].name[0])
+                        continue;
+                char *name = strdup(list[i].name);
+                probe->list[probe->count++] = (struct prerequisite){list[i].type, name};
+                complete = name;
+        }
+        if (complete)
+                return job;
+        job_free(job);
+        return NULL;
+}
+
+static void run_probe(void *user)
+{
+        prerequisites_probe_run(&((struct job *)user)->probe);
+}
+
+static void start_queued_jobs(void);
+
+static void on_probed(void *user)
+{
+        struct job *job = user;
+        const struct prerequisite *unmet = job->probe.unmet;
+
+        if (job->owner) {
+                job->owner->job = NULL;
+                if (unmet)
+                        readiness_failed(&job->owner->readiness, instant_now(), problem_of[unmet->type], "%s",
+                                         job->probe.cause);
+                else
+                        readiness_passed(&job->owner->readiness, instant_now());
+        }
+        beside_leave(job->thread, job_free);
+        thread_count--;
+        start_queued_jobs();
+}
+
+/* Starts queued jobs, up to THREADS_MAX. A job for which no thread can be created stays in the queue, and the
+ * result of its check becomes unknown. */
+static void start_queued_jobs(void)
+{
+        while (queue && thread_count < THREADS_MAX) {
+                struct job *job = queue;
+                if (beside_new(&(struct beside_setup){.loop = job->loop,
+                                                      .policy = SCHED_OTHER,
+                                                      .work = run_probe,
+                                                      .on_done = on_probed,
+                                                      .user = job},
+                               &job->thread) < 0)
+                        return;
+                queue = job->next;
+                thread_count++;
+                beside_ask(job->thread);
+        }
+}
+
+/* Returns the link that points to `job` in the queue, or the end of the queue if `job` is NULL. */
+static struct job **queue_position(const struct job *job)
+{
+        struct job **at = &queue;
+
+        while (*at != job)
+                at = &(*at)->next;
+        return at;
+}
+
+struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
+                                    const struct prerequisite *list, size_t count,
+                                    const struct problem_sink *to)
+{
+        static const struct readiness initial = {.what = "the required programs, users and paths"};
+
+        if (!*check) {
+                *check = malloc(sizeof(**check));
+                if (!*check)
+                        return readiness_report(&initial, to);
+                **check = (struct prerequisites){.readiness = initial};
+                (*check)->readiness.interval = INTERVAL;
+        }
+        struct prerequisites *p = *check;
+        if (readiness_due(&p->readiness, to)) {
+                p->job = job_new(r, list, count);
+                if (p->job) {
+                        p->job->owner = p;
+                        *queue_position(NULL) = p->job;
+                } else {
+                        readiness_reset(&p->readiness);
+                }
+        }
+        start_queued_jobs();
+        return readiness_report(&p->readiness, to);
+}
+
+/* Checks prerequisites that do not keep a group from running, and therefore raises only a warning. The check
+ * uses a dummy resource that counts as the last one in the group, so that paths provided by any of the
+ * group's resources are not reported as missing. */
+static void check_as_warning(struct prerequisites **check, struct resource_world *world, const char *group,
+                             const struct prerequisite *list, size_t count, const struct problem_sink *to)
+{
+        if (count == 0) {
+                prerequisites_free(*check);
+                *check = NULL;
+                return;
+        }
+        struct resource last = {.world = world, .config = {.kind = RESOURCE_NONE}};
+        text_copy(last.group, sizeof(last.group), group);
+        struct problem *p = prerequisites_check(check, &last, list, count, to);
+        if (p) {
+                p->severity = SEVERITY_WARNING;
+                p->disqualifies = false;
+        }
+}
+
+void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
+                               const struct config_group *group, const struct problem_sink *to)
+{
+        struct prerequisite list[2 * CHECKS_MAX + 1];
+        size_t count = 0;
+
+        if (group->notify)
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, group->notify[0]};
+        /* A PREREQUISITE_RUN_AS entry applies to all entries after it. The checks that have no `user` setting
+         * must therefore be added first. */
+        for (int with_user = 0; with_user <= 1; with_user++)
+                for (size_t i = 0; i < group->check_count; i++) {
+                        const struct check_command *c = &group->check[i].command;
+                        if (group->check[i].kind != CHECK_COMMAND || (c->user != NULL) != with_user)
+                                continue;
+                        if (c->user)
+                                list[count++] = (struct prerequisite){PREREQUISITE_RUN_AS, c->user};
+                        if (!strchr(c->argv[0], '%'))
+                                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, c->argv[0]};
+                }
+        check_as_warning(check, world, group->name, list, count, to);
+}
+
+struct user_list {
+        struct prerequisite item[CHECK_USERS_MAX];
+        size_t count;
+};
+
+static void add_user(struct user_list *users, const struct config_check *c)
+{
+        if (c->kind != CHECK_COMMAND || !c->command.user || users->count == CHECK_USERS_MAX)
+                return;
+        for (size_t i = 0; i < users->count; i++)
+                if (strcmp(users->item[i].name, c->command.user) == 0)
+                        return;
+        users->item[users->count++] = (struct prerequisite){PREREQUISITE_USER, c->command.user};
+}
+
+static void add_pool_users(struct user_list *users, const struct config_director *d)
+{
+        for (size_t p = 0; d && p < d->pool_count; p++)
+                for (size_t i = 0; d->pool[p].server_count > 0 && i < d->pool[p].check_count; i++)
+                        add_user(users, d->pool[p].check[i].check[0]);
+}
+
+static void add_watch_users(struct user_list *users, const struct config_watch *w)
+{
+        for (size_t s = 0; w->host_count > 0 && s < w->service_count; s++)
+                for (size_t i = 0; i < w->service[s].check_count; i++)
+                        add_user(users, w->service[s].check[i].check[0]);
+}
+
+static bool may_run(const struct config *config, int group, int node)
+{
+        return group < 0 || memchr(config->group[group].node, node, config->group[group].node_count);
+}
+
+void prerequisites_check_users(struct prerequisites **check, struct resource_world *world,
+                               const struct problem_sink *to)
+{
+        const struct config *config = world->setup.config;
+        int self = world->setup.self;
+        struct problem_sink about = *to;
+        struct user_list users = {0};
+
+        for (size_t i = 0; (size_t)self < config->node_count && i < config->node[self].check_count; i++)
+                add_user(&users, &config->node[self].check[i]);
+        for (int g = 0; g < (int)config->group_count; g++)
+                for (size_t i = 0; may_run(config, g, self) && i < config->group[g].resource_count; i++)
+                        add_pool_users(&users, config_director_of(&config->group[g].resource[i]));
+        for (size_t w = 0; w < config->watch_count; w++)
+                if (may_run(config, config_find_group(config, config->watch[w].group), self))
+                        add_watch_users(&users, &config->watch[w]);
+        about.object = "health checks";
+        check_as_warning(check, world, "", users.item, users.count, &about);
+}
+
+bool prerequisites_are_met(const struct prerequisites *check)
+{
+        return check && check->readiness.has_result && check->readiness.failures == 0;
+}
+
+void prerequisites_free(struct prerequisites *check)
+{
+        struct job *job = check ? check->job : NULL;
+
+        if (job && job->thread) {
+                job->owner = NULL;
+        } else if (job) {
+                *queue_position(job) = job->next;
+                job_free(job);
+        }
+        free(check);
+}

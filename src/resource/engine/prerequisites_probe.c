@@ -1,0 +1,367 @@
+/* Checks that the programs, users, directories, devices and files of a resource are usable. This code runs in
+ * a worker thread of haven-core. */
+#include "resource/engine/prerequisites_probe.h"
+
+#include "base/text.h"
+#include "base/child/account.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define SYMLINKS_MAX    40  /* The kernel's limit. */
+#define SCRIPT_HEAD     256 /* The number of bytes that the kernel reads for the "#!" line. */
+#define USER_GROUPS_MAX 256
+
+/* The user who runs the resource. */
+struct account {
+        const char *name; /* USER or USER:GROUP; NULL for the user of havend. */
+        uid_t uid;
+        gid_t gid;
+        bool has_unknown_path; /* The program will not get the PATH of the probe's environment. */
+};
+
+struct lookup {
+        int error;           /* A positive errno, or 0. */
+        bool skipped;        /* The path leads to a file system of another resource. */
+        bool parent_exists;  /* Only the last component is missing. */
+        char path[PATH_MAX]; /* The resolved path, up to the component at which the lookup ended. */
+        struct stat status;
+};
+
+static bool __attribute__((format(printf, 2, 3))) fail(struct prerequisites_probe *p, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(p->cause, sizeof(p->cause), format, args);
+        va_end(args);
+        text_cut(p->cause);
+        return false;
+}
+
+static bool is_within(const char *path, const char *directory)
+{
+        size_t n = strlen(directory);
+
+        while (n > 0 && directory[n - 1] == '/')
+                n--;
+        return n > 0 && strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
+}
+
+static bool is_within_any(const char *path, char *const *directories)
+{
+        for (; directories && *directories; directories++)
+                if (is_within(path, *directories))
+                        return true;
+        return false;
+}
+
+static bool is_system_path(const char *path)
+{
+        return is_within_any(path, (char *[]){"/usr", "/bin", "/sbin", "/lib", "/etc", NULL});
+}
+
+static bool is_member(const struct account *a, gid_t group)
+{
+        gid_t groups[USER_GROUPS_MAX];
+        int count = USER_GROUPS_MAX;
+        char user[ACCOUNT_NAME_SIZE];
+
+        text_format(user, sizeof(user), "%.*s", (int)strcspn(a->name, ":"), a->name);
+        if (getgrouplist(user, a->gid, groups, &count) == -1)
+                return true; /* The user has too many groups to rule out membership. */
+        for (int i = 0; i < count; i++)
+                if (groups[i] == group)
+                        return true;
+        return false;
+}
+
+/* Returns true if the user may execute the file or search the directory. Access control lists are not
+ * evaluated: a file that has one is assumed to be accessible. */
+static bool may_execute(const struct account *a, const struct lookup *l)
+{
+        mode_t mode = l->status.st_mode;
+
+        if (!a->name || a->uid == 0 || (mode & 0111) == 0111)
+                return true;
+        if (l->status.st_uid == a->uid)
+                return mode & S_IXUSR;
+        return (mode & (is_member(a, l->status.st_gid) ? S_IXGRP : S_IXOTH)) ||
+               getxattr(l->path, "system.posix_acl_access", NULL, 0) > 0;
+}
+
+/* Resolves the symbolic link at the end of l->path. Removes the link from l->path, and writes its target
+ * followed by `rest` to `remaining`. Returns 0 or a positive errno. */
+static int expand_symlink(struct lookup *l, const char *rest, char remaining[static PATH_MAX])
+{
+        char target[PATH_MAX];
+        ssize_t n = readlink(l->path, target, sizeof(target) - 1);
+
+        if (n == -1)
+                return errno;
+        if (!text_copy(target + n, sizeof(target) - (size_t)n, rest))
+                return ENAMETOOLONG;
+        text_copy(remaining, PATH_MAX, target);
+        *(target[0] == '/' ? l->path : strrchr(l->path, '/')) = '\0';
+        return 0;
+}
+
+/* Resolves the path one component at a time, so that the lookup never enters one of `mount_points`. */
+static void look_up(const char *path, char *const *mount_points, const struct account *a, struct lookup *l)
+{
+        char remaining[PATH_MAX];
+        const char *at = remaining;
+        int symlinks = 0;
+
+        *l = (struct lookup){.status.st_mode = S_IFDIR | 0755};
+        text_copy(remaining, sizeof(remaining), path);
+        for (at += strspn(at, "/"); *at && !l->error; at += strspn(at, "/")) {
+                size_t n = strcspn(at, "/"), used = strlen(l->path);
+                if (n == 2 && strncmp(at, "..", 2) == 0)
+                        *(used ? strrchr(l->path, '/') : l->path) = '\0';
+                else if (n != 1 || at[0] != '.')
+                        text_format(l->path + used, sizeof(l->path) - used, "/%.*s", (int)n, at);
+                at += n;
+                l->skipped = is_within_any(l->path, mount_points);
+                if (l->skipped)
+                        return;
+                if (lstat(l->path[0] ? l->path : "/", &l->status) == -1) {
+                        l->error = errno;
+                        l->parent_exists = !*at;
+                } else if (S_ISLNK(l->status.st_mode)) {
+                        l->error = ++symlinks > SYMLINKS_MAX ? ELOOP : expand_symlink(l, at, remaining);
+                        at = remaining;
+                } else if (!may_execute(a, l)) {
+                        l->error = EACCES;
+                }
+        }
+}
+
+/* Returns true if the parent directory of the missing file l->path contains other files. An empty parent
+ * directory is probably a mount point on which nothing is mounted yet. */
+static bool has_siblings(const struct lookup *l)
+{
+        char parent[PATH_MAX];
+        bool found = false;
+
+        text_copy(parent, sizeof(parent), l->path);
+        strrchr(parent, '/')[1] = '\0';
+        DIR *directory = opendir(parent);
+        if (!directory)
+                return false;
+        for (const struct dirent *e; !found && (e = readdir(directory));)
+                found = e->d_name[0] != '.';
+        closedir(directory);
+        return found;
+}
+
+/* Returns true if a resource that starts earlier can be expected to provide the missing path. */
+static bool appears_later(const struct prerequisites_probe *p, const struct lookup *l, bool is_program)
+{
+        struct lookup mount_point;
+
+        /* The configuration may name a mount point through a symbolic link. */
+        for (char *const *name = p->mount_points; *name; name++) {
+                look_up(*name, NULL, &(struct account){0}, &mount_point);
+                if ((!mount_point.error || mount_point.parent_exists) && is_within(l->path, mount_point.path))
+                        return true;
+        }
+        if (!p->has_unknown_provider || is_system_path(l->path))
+                return false;
+        return !is_program || !l->parent_exists || !has_siblings(l);
+}
+
+static void find(const struct prerequisites_probe *p, const struct account *a, const char *path,
+                 bool is_program, struct lookup *l)
+{
+        look_up(path, p->mount_points, a, l);
+        if (l->error == ENOENT && appears_later(p, l, is_program)) {
+                l->error = 0;
+                l->skipped = true;
+        }
+}
+
+static void find_executable(const struct prerequisites_probe *p, const struct account *a, const char *path,
+                            struct lookup *l)
+{
+        find(p, a, path, true, l);
+        if (l->error || l->skipped)
+                return;
+        if (S_ISDIR(l->status.st_mode))
+                l->error = EISDIR;
+        else if (!S_ISREG(l->status.st_mode))
+                l->error = EACCES;
+        else if (access(l->path, X_OK) == -1)
+                l->error = errno;
+}
+
+static bool is_in_search_path(const struct prerequisites_probe *p, const struct account *a, const char *name)
+{
+        const char *at = "";
+        char path[PATH_MAX];
+        struct lookup l;
+
+        for (char *const *variable = p->environment; *variable && !*at; variable++)
+                if (strncmp(*variable, "PATH=", 5) == 0)
+                        at = *variable + 5;
+        for (; *at; at += strspn(at, ":")) {
+                size_t n = strcspn(at, ":");
+                if (at[0] != '/')
+                        /* A relative entry depends on the working directory, so assume success. */
+                        return true;
+                text_format(path, sizeof(path), "%.*s/%s", (int)n, at, name);
+                find_executable(p, a, path, &l);
+                if (!l.error)
+                        return true;
+                at += n;
+        }
+        return false;
+}
+
+/* Checks the interpreter of a script. `line` is the first line of the script, after "#!". */
+static bool check_interpreter(struct prerequisites_probe *p, const struct account *a, const char *script,
+                              char *line)
+{
+        const char *interpreter = strtok_r(line, " \t", &line);
+        struct lookup l;
+
+        if (!interpreter || interpreter[0] != '/')
+                return true;
+        const char *argument = strtok_r(NULL, " \t", &line);
+        bool uses_env = argument && strcmp(strrchr(interpreter, '/'), "/env") == 0 && argument[0] != '-' &&
+                        !strpbrk(argument, "=/");
+        if (strchr(uses_env ? argument : interpreter, '\r'))
+                return fail(p,
+                            "cannot run %s: its first line ends with a carriage return (CRLF line endings)",
+                            script);
+        find_executable(p, a, interpreter, &l);
+        if (l.error)
+                return fail(p, "cannot run %s: its interpreter %s is unusable: %s", script, interpreter,
+                            strerror(l.error));
+        if (uses_env && !a->has_unknown_path && !is_in_search_path(p, a, argument))
+                return fail(p, "cannot run %s: its interpreter %s is not in the PATH", script, argument);
+        return true;
+}
+
+static bool check_program(struct prerequisites_probe *p, const struct account *a, const char *path)
+{
+        char head[SCRIPT_HEAD + 1];
+        struct lookup l;
+
+        find_executable(p, a, path, &l);
+        if (l.error)
+                return fail(p, "cannot run %s%s%s: %s", path, a->name ? " as user " : "",
+                            a->name ? a->name : "", strerror(l.error));
+        /* Skip the check of the file's content if the file might be on one of the group's file systems. A
+         * script that unmounts such a file system might kill every process that has a file open on it, which
+         * would include haven-core. */
+        if (l.skipped || (p->has_unknown_provider && p->is_active && !is_system_path(l.path)))
+                return true;
+        int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        if (fd == -1) /* A binary can be executable without being readable. */
+                return errno == EACCES || fail(p, "cannot read %s: %s", path, strerror(errno));
+        ssize_t n = read(fd, head, SCRIPT_HEAD);
+        int error = errno;
+        close(fd);
+        if (n == -1)
+                return fail(p, "cannot read %s: %s", path, strerror(error));
+        head[n] = '\0';
+        if (strncmp(head, "#!", 2) == 0) {
+                head[strcspn(head, "\n")] = '\0';
+                return check_interpreter(p, a, path, head + 2);
+        }
+        return strlen(head) < (size_t)n ||
+               fail(p, "cannot run %s: the file is not a binary and does not begin with #!", path);
+}
+
+static bool check_unit_program(struct prerequisites_probe *p, const char *name)
+{
+        static const char *const directories[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
+                                                  "/usr/bin",        "/sbin",          "/bin"};
+        const struct account systemd = {.has_unknown_path = true};
+        char path[PATH_MAX];
+        struct lookup l;
+
+        if (name[0] == '/')
+                return check_program(p, &systemd, name);
+        for (size_t i = 0; i < COUNT(directories); i++) {
+                text_format(path, sizeof(path), "%s/%s", directories[i], name);
+                find_executable(p, &systemd, path, &l);
+                if (!l.error)
+                        return check_program(p, &systemd, path);
+        }
+        return fail(p, "cannot run %s: it is not in systemd's search path", name);
+}
+
+static bool check_directory(struct prerequisites_probe *p, const struct account *a, const char *path)
+{
+        struct lookup l;
+
+        find(p, a, path, false, &l);
+        if (!l.error && !l.skipped && !S_ISDIR(l.status.st_mode))
+                l.error = ENOTDIR;
+        return !l.error || fail(p, "cannot use directory %s%s%s: %s", path, a->name ? " as user " : "",
+                                a->name ? a->name : "", strerror(l.error));
+}
+
+static bool check_file(struct prerequisites_probe *p, const struct prerequisite *file)
+{
+        bool is_device = file->type == PREREQUISITE_DEVICE;
+        struct lookup l;
+
+        find(p, &(struct account){0}, file->name, false, &l);
+        if (!l.error && !l.skipped && S_ISDIR(l.status.st_mode))
+                l.error = EISDIR;
+        else if (!l.error && !l.skipped && !is_device && access(l.path, R_OK) == -1)
+                l.error = errno;
+        return !l.error ||
+               fail(p, "cannot %s %s: %s", is_device ? "use device" : "read", file->name, strerror(l.error));
+}
+
+static bool check_user(struct prerequisites_probe *p, const char *name, struct account *ret_account)
+{
+        char error[ACCOUNT_ERROR];
+        struct named_account found;
+
+        if (!account_find(name, &found, error))
+                return fail(p, "%s", error);
+        *ret_account = (struct account){.name = name, .uid = found.uid, .gid = found.gid};
+        return true;
+}
+
+static bool is_met(struct prerequisites_probe *p, const struct prerequisite *item, struct account *run_as)
+{
+        bool is_relative = item->name[0] != '/';
+
+        switch (item->type) {
+        case PREREQUISITE_PROGRAM: return is_relative || check_program(p, run_as, item->name);
+        case PREREQUISITE_UNIT_PROGRAM: return check_unit_program(p, item->name);
+        case PREREQUISITE_PREPARATION: p->has_unknown_provider = true; return true;
+        case PREREQUISITE_USER: return check_user(p, item->name, &(struct account){0});
+        case PREREQUISITE_RUN_AS: return check_user(p, item->name, run_as);
+        case PREREQUISITE_DIRECTORY: return is_relative || check_directory(p, run_as, item->name);
+        case PREREQUISITE_DEVICE:
+        case PREREQUISITE_FILE: break;
+        }
+        return is_relative || check_file(p, item);
+}
+
+void prerequisites_probe_run(struct prerequisites_probe *probe)
+{
+        struct account run_as = {0};
+
+        for (size_t i = 0; i < probe->count; i++)
+                if (!is_met(probe, &probe->list[i], &run_as)) {
+                        probe->unmet = &probe->list[i];
+                        return;
+                }
+}

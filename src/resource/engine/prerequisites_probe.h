@@ -1,0 +1,21 @@
+/* The part of the prerequisite check that can block. Only prerequisites.c uses it, from a worker thread. */
+#pragma once
+
+#include "base/problem/problem.h"
+#include "resource/engine/prerequisites.h"
+
+struct prerequisites_probe {
+        struct prerequisite *list;
+        size_t count;
+        char **mount_points; /* The directories that other resources provide; NULL-terminated. */
+        char **environment;  /* The resource's environment, for its PATH; NULL-terminated. */
+        /* True if a script, agent, systemd unit or process starts before this resource. Such a resource might
+         * mount or create paths that haven does not know about. */
+        bool has_unknown_provider;
+        bool is_active; /* The resource's group, or one that starts before it, is not idle on this node. */
+
+        const struct prerequisite *unmet; /* The result: the first unmet prerequisite, or NULL. */
+        char cause[PROBLEM_TEXT_SIZE];
+};
+
+void prerequisites_probe_run(struct prerequisites_probe *probe);

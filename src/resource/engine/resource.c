@@ -1,0 +1,291 @@
+/* The code that all resource types share: creating and comparing resources, their state transitions, and
+ * their timeouts. See resource_ops.h for the interface. */
+#include "resource/engine/resource_ops.h"
+
+#include "base/log.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LOOK_TIMEOUT span_s(10) /* The probe timeout if the configuration sets none. */
+
+static const char *const state_name[] = {
+        [RESOURCE_UNKNOWN] = "unknown",   [RESOURCE_LOOKING] = "unknown",    [RESOURCE_STOPPED] = "stopped",
+        [RESOURCE_STARTING] = "starting", [RESOURCE_STARTED] = "started",    [RESOURCE_STOPPING] = "stopping",
+        [RESOURCE_FAILED] = "failed",     [RESOURCE_STOP_FAILED] = "failed",
+};
+
+/* For each event, the state in which it is valid and the state to which it leads. */
+static const struct {
+        enum resource_state from, to;
+} transition[] = {
+        [RESOURCE_EV_STARTED] = {RESOURCE_STARTING, RESOURCE_STARTED},
+        [RESOURCE_EV_START_FAILED] = {RESOURCE_STARTING, RESOURCE_FAILED},
+        [RESOURCE_EV_START_FOREIGN] = {RESOURCE_STARTING, RESOURCE_FAILED},
+        [RESOURCE_EV_START_REFUSED] = {RESOURCE_STARTING, RESOURCE_FAILED},
+        [RESOURCE_EV_STOPPED] = {RESOURCE_STOPPING, RESOURCE_STOPPED},
+        [RESOURCE_EV_STOP_FAILED] = {RESOURCE_STOPPING, RESOURCE_STOP_FAILED},
+        [RESOURCE_EV_FAILED] = {RESOURCE_STARTED, RESOURCE_FAILED},
+        [RESOURCE_EV_GONE] = {RESOURCE_STARTED, RESOURCE_STOPPED},
+        /* is_timely() also accepts this event during a start or a probe. */
+        [RESOURCE_EV_ENDED] = {RESOURCE_STARTED, RESOURCE_FAILED},
+        [RESOURCE_EV_PRESENT] = {RESOURCE_LOOKING, RESOURCE_STARTED},
+        [RESOURCE_EV_ABSENT] = {RESOURCE_LOOKING, RESOURCE_STOPPED},
+        [RESOURCE_EV_UNCLEAR] = {RESOURCE_LOOKING, RESOURCE_UNKNOWN},
+};
+
+const char *resource_state_name(enum resource_state state)
+{
+        return state_name[state];
+}
+
+void strings_free(char **strings)
+{
+        for (char **s = strings; s && *s; s++)
+                free(*s);
+        free(strings);
+}
+
+char **strings_copy(char *const *strings)
+{
+        size_t n = 0;
+
+        while (strings && strings[n])
+                n++;
+        char **copy = calloc(n + 1, sizeof(*copy));
+        for (size_t i = 0; copy && i < n; i++) {
+                copy[i] = strdup(strings[i]);
+                if (!copy[i]) {
+                        strings_free(copy);
+                        return NULL;
+                }
+        }
+        return copy;
+}
+
+bool resource_config_is(const struct config_resource *a, const struct config_resource *b)
+{
+        /* The position in the file and the timeouts can change without a restart. */
+        return a->kind == b->kind && !strcmp(a->name, b->name) && a->warm == b->warm &&
+               resource_type_of(a)->same_instance(a, b);
+}
+
+bool resource_is(const struct resource *r, const struct config_resource *config)
+{
+        return resource_config_is(&r->config, config);
+}
+
+static void on_time(void *user)
+{
+        struct resource *r = user;
+
+        if (r->kind->expired && r->kind->expired(r))
+                return;
+        switch (r->state) {
+        case RESOURCE_STARTING: resource_say(r, RESOURCE_EV_START_FAILED, "the start timed out"); break;
+        case RESOURCE_STOPPING: resource_say(r, RESOURCE_EV_STOP_FAILED, "the stop timed out"); break;
+        case RESOURCE_LOOKING:
+                resource_say(r, RESOURCE_EV_UNCLEAR,
+                             "timed out while checking whether the resource is running");
+                break;
+        case RESOURCE_UNKNOWN:
+        case RESOURCE_STOPPED:
+        case RESOURCE_STARTED:
+        case RESOURCE_FAILED:
+        case RESOURCE_STOP_FAILED: break; /* No operation is in progress. */
+        }
+}
+
+/* Replaces each string list with a private copy. If memory runs out, sets that list to NULL and returns
+ * false. */
+static bool copy_lists(struct config_resource *config)
+{
+        bool complete = true;
+        char ***list;
+
+        for (size_t i = 0; (list = config_resource_list(config, i)); i++) {
+                *list = strings_copy(*list);
+                complete &= *list != NULL;
+        }
+        return complete;
+}
+
+int resource_new(struct resource_world *world, const char *group, const struct config_resource *config,
+                 resource_event_fn *on_event, void *user, struct resource **ret_resource)
+{
+        const struct kind *kind =
+                config_as_ocf(config)->promotable ? &kind_promotable : resource_drivers[config->kind];
+        struct resource *r = calloc(1, kind->size);
+        int error;
+
+        if (!r)
+                return -ENOMEM;
+        r->kind = kind;
+        r->world = world;
+        r->config = *config;
+        if (config->kind == RESOURCE_OCF)
+                r->config.ocf.parameter_place = NULL;
+        r->on_event = on_event;
+        r->user = user;
+        text_copy(r->group, sizeof(r->group), group);
+        r->timer = loop_timer_new(world->setup.loop, on_time, r);
+        error = copy_lists(&r->config) && r->timer ? kind->init(r) : -ENOMEM;
+        if (error) {
+                resource_free(r);
+                return error;
+        }
+        *ret_resource = r;
+        return 0;
+}
+
+void resource_free(struct resource *r)
+{
+        if (!r)
+                return;
+        r->kind->done(r);
+        loop_timer_free(r->timer);
+        for (size_t i = 0; config_resource_list(&r->config, i); i++)
+                strings_free(*config_resource_list(&r->config, i));
+        free(r);
+}
+
+void resource_drop(struct resource *r)
+{
+        if (r->kind->withdraw)
+                r->kind->withdraw(r);
+        resource_free(r);
+}
+
+void resource_timer(struct resource *r, span in)
+{
+        if (in.us > 0)
+                loop_timer_set(r->timer, in);
+        else
+                loop_timer_clear(r->timer);
+}
+
+static const char *seen_path(const struct resource *r, char path[static PATH_MAX])
+{
+        size_t head = text_format(path, PATH_MAX, "%s/", r->world->setup.run_dir);
+
+        text_format(path + head, PATH_MAX - head, "seen.%s.%s", r->group, r->config.name);
+        for (char *c = path + head; *c; c++)
+                if (*c == '/')
+                        *c = '_';
+        return path;
+}
+
+bool resource_was_seen(const struct resource *r)
+{
+        char path[PATH_MAX];
+
+        return r->seen || access(seen_path(r, path), F_OK) == 0;
+}
+
+void resource_set_seen(struct resource *r, bool seen)
+{
+        char path[PATH_MAX];
+
+        if (!seen) {
+                unlink(seen_path(r, path));
+        } else if (!r->seen) {
+                int fd = open(seen_path(r, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+                if (fd == -1)
+                        log_warning("%s %s: cannot create %s: %s", r->kind->name, r->config.name, path,
+                                    strerror(errno));
+                else
+                        close(fd);
+        }
+        r->seen = seen;
+}
+
+static void enter(struct resource *r, enum resource_state state, span limit)
+{
+        r->state = state;
+        r->freezer = RESOURCE_THAWED;
+        r->stray = r->unclear = false;
+        r->host_is_stopped &= state == RESOURCE_STOPPING;
+        r->text[0] = '\0';
+        resource_timer(r, limit);
+}
+
+void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)
+{
+        r->epoch = epoch;
+        r->probe = probe;
+        enter(r, RESOURCE_STARTING, r->config.start_timeout);
+        r->kind->start(r);
+}
+
+void resource_stop(struct resource *r)
+{
+        enter(r, RESOURCE_STOPPING, r->config.stop_timeout);
+        r->kind->stop(r);
+}
+
+void resource_look(struct resource *r, bool on_standby)
+{
+        span limit = r->config.status_timeout;
+
+        r->on_standby = on_standby;
+        enter(r, RESOURCE_LOOKING, limit.us > 0 ? limit : LOOK_TIMEOUT);
+        r->kind->look(r);
+}
+
+/* Returns true if the event is a result of the current operation. */
+static bool is_timely(const struct resource *r, enum resource_event event)
+{
+        return r->state == transition[event].from ||
+               (event == RESOURCE_EV_ENDED &&
+                (r->state == RESOURCE_STARTING || r->state == RESOURCE_LOOKING));
+}
+
+bool resource_is_to_lead(const struct resource *r)
+{
+        return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_LOOKING;
+}
+
+void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
+{
+        char text[RESOURCE_TEXT];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        text_cut(text);
+        text_clean(text);
+        if (event < RESOURCE_EV_UNFIT) {
+                /* Ignore the result of an operation that has been superseded. */
+                if (!is_timely(r, event)) {
+                        log_debug("%s %s: ignoring a late result in state %s: %s", r->kind->name,
+                                  r->config.name, state_name[r->state], text);
+                        return;
+                }
+                enter(r, transition[event].to, SPAN_ZERO);
+                r->unclear = event == RESOURCE_EV_UNCLEAR;
+                if (r->state == RESOURCE_STARTED)
+                        r->ran_here = !r->maintenance && (event == RESOURCE_EV_STARTED || !r->on_standby);
+                text_copy(r->text, sizeof(r->text), text);
+        } else if (event == RESOURCE_EV_UNFIT || event == RESOURCE_EV_FIT) {
+                if (r->unfit == (event == RESOURCE_EV_UNFIT))
+                        return;
+                r->unfit = event == RESOURCE_EV_UNFIT;
+        } else if (event == RESOURCE_EV_LESSER || event == RESOURCE_EV_EQUAL) {
+                if (r->lesser == (event == RESOURCE_EV_LESSER))
+                        return;
+                r->lesser = event == RESOURCE_EV_LESSER;
+        } else if (event != RESOURCE_EV_NOTE && event != RESOURCE_EV_COPY) {
+                r->stray = event == RESOURCE_EV_STRAY;
+                text_format(r->text, sizeof(r->text), "%s%s", r->stray ? text : "",
+                            r->stray ? " (started outside of haven)" : "");
+        }
+        r->on_event(r->user, r, event, text);
+}

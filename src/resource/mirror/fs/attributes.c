@@ -1,0 +1,188 @@
+/* Decides which security attributes are replicated, reports the others, and clears file flags that block
+ * changes on a replica. */
+#include "resource/mirror/fs/attributes.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "resource/mirror/backlog.h"
+#include "resource/mirror/problems.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define PROBLEM "mirror-attributes-not-replicated"
+/* maximum number of files to list in the backlog; with SELinux, every file has a label */
+#define LISTED_MAX 1000
+
+static enum mirror_security security_mode;
+
+void attributes_set_mode(enum mirror_security mode)
+{
+        security_mode = mode;
+}
+
+/* IMA and EVM values are excluded, because each kernel maintains them for its own inodes. */
+bool attributes_is_security(const char *name)
+{
+        return strncmp(name, "security.", 9) == 0 && strcmp(name + 9, "capability") != 0 &&
+               strcmp(name + 9, "ima") != 0 && strcmp(name + 9, "evm") != 0;
+}
+
+bool attributes_is_replicated(const char *name)
+{
+        return security_mode == MIRROR_SECURITY_REPLICATE && attributes_is_security(name);
+}
+
+int attributes_strip(const struct item *from, struct item *ret_item)
+{
+        struct tree_attribute a;
+        int error = item_copy(from, ret_item);
+
+        if (error || from->kind == ITEM_LINK)
+                return error;
+        ret_item->extra_size = 0;
+        for (size_t at = 0, start = 0; tree_next_extra(from->extra, from->extra_size, &at, &a); start = at)
+                if (!attributes_is_security(a.name)) {
+                        memcpy(ret_item->extra + ret_item->extra_size, from->extra + start, at - start);
+                        ret_item->extra_size += at - start;
+                }
+        return 0;
+}
+
+static bool same_extra(const struct item *a, const struct item *b)
+{
+        return a->extra_size == b->extra_size &&
+               (a->extra_size == 0 || memcmp(a->extra, b->extra, a->extra_size) == 0);
+}
+
+void attributes_keep_published(const struct item *published, struct item *is)
+{
+        struct item a = {0}, b = {0}, copy;
+
+        if (published->kind != is->kind || same_extra(published, is))
+                return;
+        if (attributes_strip(published, &a) == 0 && attributes_strip(is, &b) == 0 && same_extra(&a, &b) &&
+            item_copy(published, &copy) == 0) {
+                item_done(is);
+                is->extra = copy.extra;
+                is->extra_size = copy.extra_size;
+        }
+        item_done(&a);
+        item_done(&b);
+}
+
+/* Returns true if the `n` bytes of attribute names from listxattr() include a security attribute, and updates
+ * the file's backlog entry. */
+static bool inspect_names(const char *names, ssize_t n, const char *dir, const char *name)
+{
+        const char *found = NULL;
+
+        for (const char *at = names; n > 0 && at < names + n && !found; at += strlen(at) + 1)
+                found = attributes_is_security(at) ? at : NULL;
+        backlog_clear(BACKLOG_ATTRIBUTES, dir, name);
+        if (found && security_mode == MIRROR_SECURITY_REPORT &&
+            backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) < LISTED_MAX)
+                backlog_set(
+                        BACKLOG_ATTRIBUTES, dir, name, BACKLOG_SKIPPED,
+                        "is replicated without its attribute %s; set security-attributes = replicate to include it",
+                        found);
+        return found != NULL;
+}
+
+static bool inspect(int fd, const char *dir, const char *name)
+{
+        char path[ITEM_NAME + 32], names[8192];
+
+        text_format(path, sizeof(path), "/proc/self/fd/%d/%s", fd, name);
+        ssize_t n = llistxattr(path, names, sizeof(names));
+        return inspect_names(names, n, dir, name);
+}
+
+void attributes_report_open(int file, const char *dir, const char *name)
+{
+        char names[8192];
+
+        if (security_mode != MIRROR_SECURITY_REPORT)
+                return;
+        ssize_t n = flistxattr(file, names, sizeof(names));
+        (void)inspect_names(names, n, dir, name);
+}
+
+void attributes_report(int fd, const char *dir, const char *name)
+{
+        if (security_mode == MIRROR_SECURITY_REPORT)
+                (void)inspect(fd, dir, name);
+}
+
+bool attributes_review(int fd, const char *dir, const char *name, const struct item *known,
+                       struct item *ret_item)
+{
+        bool replicates = inspect(fd, dir, name) && security_mode == MIRROR_SECURITY_REPLICATE;
+
+        if (!replicates && known->extra_size == 0)
+                return false;
+        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        if (file == -1)
+                return false;
+        *ret_item = *known;
+        bool differs = tree_extra(file, &ret_item->extra, &ret_item->extra_size) == 0 &&
+                       !same_extra(known, ret_item);
+        close(file);
+        if (!differs)
+                item_done(ret_item);
+        return differs;
+}
+
+bool attributes_any_reported(void)
+{
+        return backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) > 0;
+}
+
+void attributes_update_problem(bool is_primary)
+{
+        if (is_primary && attributes_any_reported())
+                mirror_problem_set(
+                        PROBLEM,
+                        "files have security attributes, such as SELinux labels or Samba ACLs, that the replicas do not receive");
+        else
+                mirror_problem_clear(PROBLEM);
+}
+
+static bool unlock(int fd)
+{
+        int flags = 0;
+
+        if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == -1 || !(flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)))
+                return false;
+        flags &= ~(FS_IMMUTABLE_FL | FS_APPEND_FL);
+        return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0;
+}
+
+void attributes_unlock(const struct tree *t, const char *dir, const char *name)
+{
+        char path[ITEM_PATH];
+        struct stat st;
+        int at = tree_directory(t, dir);
+
+        if (at < 0)
+                return;
+        bool unlocked = unlock(at);
+        bool has_flags = fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+                         (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode));
+        int fd = has_flags ? openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
+        if (fd != -1) {
+                unlocked |= unlock(fd);
+                close(fd);
+        }
+        close(at);
+        if (unlocked && item_path(dir, name, path))
+                log_warning(
+                        "%s: removed the immutable or append-only flag from %s or its directory, because the primary has changed the file; no action is needed",
+                        t->path, text_clean(path));
+}

@@ -1,0 +1,223 @@
+/* Caches user and group lookups, which a background thread performs and refreshes. */
+#include "resource/mirror/fs/identity.h"
+
+#include "base/instant.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <pthread.h>
+#include <pwd.h>
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define WAIT_S     2
+#define REFRESH_S  10  /* minimum interval between two refreshes of the cache */
+#define SHARE      100 /* additional interval, as a multiple of the time that a refresh took */
+#define BUFFER_MAX (16 << 20)
+
+/* A cached lookup. Entries are never removed, and their key (`by_name` and the name or ID) never changes. */
+struct question {
+        struct question *next;
+        bool by_name;
+        struct identity identity;
+        enum identity_result result;
+};
+
+static struct {
+        pthread_mutex_t lock;
+        pthread_cond_t news;
+        bool started;
+        void *index;
+        struct question *first, *last, *unasked;
+        size_t count;
+        struct question spare; /* looks up one ID at a time when the cache is full */
+        bool spare_asked;
+        uint64_t generation;
+} cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .news = PTHREAD_COND_INITIALIZER};
+
+static int compare(const void *x, const void *y)
+{
+        const struct question *a = x, *b = y;
+        int order = 2 * (a->by_name - b->by_name) + (a->identity.is_group - b->identity.is_group) * 4;
+
+        if (order != 0)
+                return order;
+        return a->by_name ? strcmp(a->identity.name, b->identity.name)
+                          : (a->identity.id > b->identity.id) - (a->identity.id < b->identity.id);
+}
+
+/* Queries the name service. Returns 0, ENOENT, or another errno. */
+static int ask_system(bool by_name, struct identity *i, char *buffer, size_t size)
+{
+        struct passwd user, *u = NULL;
+        struct group group, *g = NULL;
+        int error;
+
+        if (i->is_group)
+                error = by_name ? getgrnam_r(i->name, &group, buffer, size, &g)
+                                : getgrgid_r(i->id, &group, buffer, size, &g);
+        else
+                error = by_name ? getpwnam_r(i->name, &user, buffer, size, &u)
+                                : getpwuid_r(i->id, &user, buffer, size, &u);
+        if (!u && !g)
+                return error && error != ESRCH ? error : ENOENT;
+        if (by_name)
+                i->id = u ? u->pw_uid : g->gr_gid;
+        return by_name || text_copy(i->name, sizeof(i->name), u ? u->pw_name : g->gr_name) ? 0 : ENOENT;
+}
+
+/* Performs one lookup. The caller holds the lock, which is released during the query. A failed lookup leaves
+ * the previous result in place. */
+static void resolve(struct question *q)
+{
+        struct identity i = q->identity;
+        int error = ERANGE;
+
+        pthread_mutex_unlock(&cache.lock);
+        for (size_t size = 16384; error == ERANGE && size <= BUFFER_MAX; size *= 4) {
+                char *buffer = malloc(size);
+                error = buffer ? ask_system(q->by_name, &i, buffer, size) : ENOMEM;
+                free(buffer);
+        }
+        pthread_mutex_lock(&cache.lock);
+        if (error && error != ENOENT)
+                return;
+        enum identity_result result = error ? IDENTITY_NONE : IDENTITY_FOUND;
+        cache.generation +=
+                result != q->result || i.id != q->identity.id || strcmp(i.name, q->identity.name) != 0;
+        q->result = result;
+        q->identity = i;
+        pthread_cond_broadcast(&cache.news);
+}
+
+static struct timespec after(int64_t seconds)
+{
+        struct timespec t;
+
+        clock_gettime(CLOCK_MONOTONIC, &t);
+        t.tv_sec += seconds;
+        return t;
+}
+
+static struct question *add(const struct question *key)
+{
+        struct question *q = malloc(sizeof(*q));
+
+        if (!q)
+                return NULL;
+        *q = *key;
+        if (!tsearch(q, &cache.index, compare)) {
+                free(q);
+                return NULL;
+        }
+        *(cache.last ? &cache.last->next : &cache.first) = q;
+        cache.last = q;
+        cache.count++;
+        cache.unasked = cache.unasked ? cache.unasked : q;
+        pthread_cond_broadcast(&cache.news);
+        return q;
+}
+
+static void resolve_spare(void)
+{
+        resolve(&cache.spare);
+        if (cache.spare.result == IDENTITY_FOUND && !add(&cache.spare))
+                cache.spare.result = IDENTITY_PENDING;
+        cache.spare_asked = false;
+        pthread_cond_broadcast(&cache.news);
+}
+
+static void *run(void *user)
+{
+        struct timespec due = after(REFRESH_S);
+        struct question *again = NULL;
+        instant began = instant_now();
+
+        pthread_mutex_lock(&cache.lock);
+        for (;;) {
+                struct question *q = cache.unasked;
+                if (cache.spare_asked) {
+                        resolve_spare();
+                } else if (q) {
+                        cache.unasked = q->next;
+                        resolve(q);
+                } else if (again) {
+                        resolve(again);
+                        again = again->next;
+                        due = after(REFRESH_S + SHARE * span_between(began, instant_now()).us / 1000000);
+                } else if (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &due) ==
+                           ETIMEDOUT) {
+                        again = cache.first;
+                        began = instant_now();
+                        due = after(REFRESH_S);
+                }
+        }
+        return NULL;
+}
+
+/* Looks up an ID through the spare entry. The caller holds the lock, and the result is valid until the lock
+ * is released. Returns NULL if there is no result yet. */
+static const struct question *ask_spare(const struct question *key, const struct timespec *until)
+{
+        bool asked = false;
+
+        do {
+                struct question **known = tfind(key, &cache.index, compare);
+                if (known)
+                        return *known;
+                if (cache.spare_asked)
+                        continue;
+                if (asked && compare(&cache.spare, key) == 0)
+                        return cache.spare.result == IDENTITY_NONE ? &cache.spare : NULL;
+                cache.spare = *key;
+                cache.spare_asked = asked = true;
+                pthread_cond_broadcast(&cache.news);
+        } while (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, until) == 0);
+        return NULL;
+}
+
+static enum identity_result find(bool by_name, struct identity *i, bool wait)
+{
+        struct question key = {.by_name = by_name, .identity = *i};
+        struct timespec until = after(WAIT_S);
+        pthread_t thread;
+
+        pthread_mutex_lock(&cache.lock);
+        if (!cache.started && pthread_create(&thread, NULL, run, NULL) == 0) {
+                pthread_detach(thread);
+                cache.started = true;
+        }
+        struct question **known = tfind(&key, &cache.index, compare);
+        const struct question *q = known                                   ? *known
+                                   : by_name || cache.count < IDENTITY_MAX ? add(&key)
+                                   : wait                                  ? ask_spare(&key, &until)
+                                                                           : NULL;
+        while (q && wait && q->result == IDENTITY_PENDING)
+                wait = pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
+        enum identity_result result = q ? q->result : IDENTITY_PENDING;
+        if (result == IDENTITY_FOUND)
+                *i = q->identity;
+        pthread_mutex_unlock(&cache.lock);
+        return result;
+}
+
+enum identity_result identity_find_name(struct identity *i, bool wait)
+{
+        return find(false, i, wait);
+}
+
+enum identity_result identity_find_id(struct identity *i, bool wait)
+{
+        return find(true, i, wait);
+}
+
+uint64_t identity_generation(void)
+{
+        pthread_mutex_lock(&cache.lock);
+        uint64_t generation = cache.generation;
+        pthread_mutex_unlock(&cache.lock);
+        return generation;
+}

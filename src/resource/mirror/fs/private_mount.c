@@ -1,0 +1,37 @@
+/* Opens a mirrored directory through a private, writable mount, and stores operator commands on that
+ * directory. */
+#include "resource/mirror/fs/private_mount.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+int apart_open(const char *path)
+{
+        struct mount_attr writable = {.attr_clr = MOUNT_ATTR_RDONLY};
+        int fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+
+        if (fd == -1 && (errno == EPERM || errno == ENOSYS || errno == EINVAL))
+                return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd == -1)
+                return -1;
+        (void)mount_setattr(fd, "", AT_EMPTY_PATH, &writable, sizeof(writable));
+        int real = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        int error = errno;
+        close(fd);
+        errno = error;
+        return real;
+}
+
+int apart_order(const char *path, const char *word)
+{
+        int fd = apart_open(path); /* On a replica, the path itself is read-only. */
+        int error = fd == -1 || fsetxattr(fd, APART_ORDER, word, strlen(word), 0) == -1 ? -errno : 0;
+
+        if (fd != -1)
+                close(fd);
+        return error;
+}

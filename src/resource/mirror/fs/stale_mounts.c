@@ -1,0 +1,238 @@
+/* Searches /proc for processes that still have a read-only or detached mount of the tree after this node has
+ * become the primary. */
+#include "resource/mirror/fs/stale_mounts.h"
+
+#include "base/file.h"
+#include "base/system/mount_table.h"
+#include "base/text.h"
+#include "resource/mirror/mirror.h"
+#include "resource/mirror/problems.h"
+#include "resource/mirror/fs/unit_paths.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define CODE       "mirror-program-read-only"
+#define AGAIN_MS   5000
+#define FIRST_MS   200  /* delay after the promotion, which the search must not slow down */
+#define NAMESPACES 1024 /* maximum number of mount namespaces remembered as examined */
+#define DEPTH      256
+
+struct search {
+        char path[PATH_MAX];
+        int root;
+        struct stat root_stat;
+        dev_t device; /* the tree's device number according to the mount table */
+        /* whether the tree's normal mount has the nodiratime flag; write_protect.c inverts it on the read-only
+         * mount */
+        bool nodiratime;
+        size_t count;
+        ino_t examined[NAMESPACES];
+        char cause[PATH_MAX];
+};
+
+static struct {
+        const char *path;
+        pthread_t thread;
+        bool running, clean;
+        atomic_bool done;
+        int64_t next_ms;
+        bool complete; /* the search has finished; this field and `cause` are the thread's result */
+        char cause[PATH_MAX];
+} self;
+
+/* Returns true if the path `point`, as the process `pid` sees it, leads into the mirrored directory. */
+static bool is_in_tree(const struct search *s, int pid, const char *point)
+{
+        _Alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        struct file_handle *handle = (struct file_handle *)buffer;
+        char path[PATH_MAX], link[32];
+        int mount;
+
+        handle->handle_bytes = MAX_HANDLE_SZ;
+        text_format(path, sizeof(path), "/proc/%d/root%s", pid, point);
+        int fd = name_to_handle_at(AT_FDCWD, path, handle, &mount, 0) == 0
+                         ? open_by_handle_at(s->root, handle, O_PATH | O_CLOEXEC)
+                         : -1;
+        if (fd == -1)
+                return false;
+        text_format(link, sizeof(link), "/proc/self/fd/%d", fd);
+        ssize_t n = readlink(link, path, sizeof(path) - 1);
+        close(fd);
+        path[n > 0 ? n : 0] = '\0';
+        return mount_path_is_in(path, s->path);
+}
+
+/* Returns true if the process has a copy of the read-only mount. With `elsewhere`, a mount at the mirrored
+ * directory itself is ignored. */
+static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
+{
+        struct mount_table t;
+        char path[64];
+
+        text_format(path, sizeof(path), "/proc/%d/mountinfo", pid);
+        if (mount_table_read(path, &t) < 0)
+                return false;
+        for (size_t i = 0; i < t.count && !s->cause[0]; i++) {
+                const struct mount_entry *e = &t.entry[i];
+                if (e->device == s->device && text_has_word(e->options, "ro") &&
+                    text_has_word(e->options, "nodiratime") != s->nodiratime &&
+                    !(elsewhere && strcmp(e->point, s->path) == 0) && unit_sees_read_only(pid, e->point) &&
+                    is_in_tree(s, pid, e->point))
+                        text_format(s->cause, sizeof(s->cause),
+                                    "still has a read-only mount of the directory at %s", e->point);
+        }
+        mount_table_free(&t);
+        return s->cause[0];
+}
+
+/* Tries to restore the process's write access to the tree, and returns true if some of it stays read-only. A
+ * process can be affected without having a copy of the read-only mount. For ReadWritePaths=, systemd creates
+ * no mount where one exists already. When haven later removes its own mount there, ProtectSystem= makes the
+ * path read-only. */
+static bool stays_read_only(struct search *s, int pid)
+{
+        struct unit_paths paths;
+
+        if (!has_copied_mount(s, pid, false) && !unit_sees_read_only(pid, s->path))
+                return false;
+        s->cause[0] = '\0';
+        unit_paths_restore(pid, s->path, &paths);
+        if (paths.read_only[0])
+                text_format(
+                        s->cause, sizeof(s->cause),
+                        "belongs to the unit %s and cannot write to %s despite ReadWritePaths= or BindPaths=",
+                        paths.unit, paths.read_only);
+        return s->cause[0] || has_copied_mount(s, pid, paths.declared);
+}
+
+static bool is_same(const struct stat *a, const struct stat *b)
+{
+        return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+/* Returns true if the process's working directory is in a detached mount of the tree. Such a mount has no
+ * parent directory, so walking up ends at the mirrored directory. */
+static bool has_detached_directory(struct search *s, int pid)
+{
+        char path[64 + 3 * DEPTH];
+        struct stat here, above;
+        struct statx cached;
+        size_t n = text_format(path, sizeof(path), "/proc/%d/cwd/.", pid);
+
+        /* Check the device with cached attributes first, because another file system might hang. */
+        if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &cached) == -1 ||
+            makedev(cached.stx_dev_major, cached.stx_dev_minor) != s->root_stat.st_dev ||
+            stat(path, &here) == -1)
+                return false;
+        for (int i = 0; i < DEPTH; i++, here = above) {
+                n += text_format(path + n, sizeof(path) - n, "/..");
+                if (stat(path, &above) == -1)
+                        return false;
+                if (is_same(&here, &above))
+                        break;
+        }
+        if (is_same(&here, &s->root_stat))
+                text_copy(
+                        s->cause, sizeof(s->cause),
+                        "has its working directory in a mount that was removed, so it cannot determine its current directory (getcwd fails)");
+        return s->cause[0];
+}
+
+static bool is_new_namespace(struct search *s, int pid)
+{
+        char path[64];
+        struct stat st;
+
+        text_format(path, sizeof(path), "/proc/%d/ns/mnt", pid);
+        if (stat(path, &st) == -1)
+                return false;
+        for (size_t i = 0; i < s->count; i++)
+                if (s->examined[i] == st.st_ino)
+                        return false;
+        if (s->count < NAMESPACES)
+                s->examined[s->count++] = st.st_ino;
+        return true;
+}
+
+static void examine(struct search *s, int pid)
+{
+        char path[64], name[32];
+
+        s->cause[0] = '\0';
+        bool stranded =
+                (is_new_namespace(s, pid) && stays_read_only(s, pid)) || has_detached_directory(s, pid);
+        if (!stranded || self.cause[0])
+                return;
+        text_format(path, sizeof(path), "/proc/%d/comm", pid);
+        ssize_t n = file_read(path, name, sizeof(name) - 1);
+        name[n > 0 ? n - 1 : 0] = '\0';
+        text_format(self.cause, sizeof(self.cause),
+                    "%s (PID %d), which started while this node was a replica, %s", name, pid, s->cause);
+}
+
+static bool find_own_mount(struct search *s)
+{
+        struct mount_table t;
+        struct statx st;
+        bool found = false;
+
+        if (statx(s->root, "", AT_EMPTY_PATH, STATX_MNT_ID, &st) == -1 ||
+            mount_table_read("/proc/self/mountinfo", &t) < 0)
+                return false;
+        for (size_t i = 0; i < t.count && !found; i++) {
+                found = (uint64_t)t.entry[i].id == st.stx_mnt_id;
+                s->device = t.entry[i].device;
+                s->nodiratime = text_has_word(t.entry[i].options, "nodiratime");
+        }
+        mount_table_free(&t);
+        return found;
+}
+
+static void *search_processes(void *user)
+{
+        struct search s = {.root = open(self.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+        bool ready = s.root != -1 && realpath(self.path, s.path) && fstat(s.root, &s.root_stat) == 0 &&
+                     find_own_mount(&s);
+        DIR *d = ready ? opendir("/proc") : NULL;
+
+        self.cause[0] = '\0';
+        self.complete = d != NULL;
+        for (const struct dirent *e; d && (e = readdir(d));)
+                if (isdigit((unsigned char)e->d_name[0]))
+                        examine(&s, atoi(e->d_name));
+        if (d)
+                closedir(d);
+        if (s.root != -1)
+                close(s.root);
+        atomic_store(&self.done, true);
+        return NULL;
+}
+
+void stranded_watch(const char *path, bool is_primary)
+{
+        if (self.running && atomic_load(&self.done)) {
+                pthread_join(self.thread, NULL);
+                self.running = false;
+                self.clean = self.complete && !self.cause[0];
+                self.next_ms = mirror_now_ms() + AGAIN_MS;
+                if (self.cause[0])
+                        mirror_problem_set(CODE, "%s", self.cause);
+        }
+        if (!is_primary || self.clean)
+                mirror_problem_clear(CODE);
+        self.clean &= is_primary;
+        if (!is_primary)
+                self.next_ms = mirror_now_ms() + FIRST_MS;
+        if (self.running || self.clean || mirror_now_ms() < self.next_ms)
+                return;
+        self.path = path;
+        atomic_store(&self.done, false);
+        self.running = pthread_create(&self.thread, NULL, search_processes, NULL) == 0;
+}

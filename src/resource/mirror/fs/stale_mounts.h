@@ -1,0 +1,14 @@
+/* Finds programs on the primary that still see the write protection from the time when this node was a
+ * replica.
+ *
+ * A bind mount or a mount namespace copies the read-only mount (write_protect.h), and that copy outlives the
+ * original. Such a copy cannot be distinguished from a mount that is meant to be read-only. haven therefore
+ * restores write access only where a systemd unit declares it (unit_paths.h), and names any other program in
+ * `haven health`. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Starts the search when it is due, and reports its result. To be called regularly by one thread. The search
+ * runs in another thread, and is repeated only while it finds something. */
+void stranded_watch(const char *path, bool is_primary);

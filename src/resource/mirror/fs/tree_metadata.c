@@ -1,0 +1,83 @@
+/* Recognizes the mirrored directory, and restores its mark and work area after another program has removed
+ * them. */
+#include "resource/mirror/fs/tree_metadata.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "resource/mirror/mirror.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#define IDENTITY 96
+#define REMOVAL_MS                                                                                           \
+        300 /* Delay before the work area is recreated. A recursive removal that is still running would fail if the directories reappeared. */
+
+/* Formats the root's file system ID, inode and creation time. The result is "" if the file system does not
+ * record creation times. */
+static void identify(const struct tree *t, char identity[static IDENTITY])
+{
+        struct statvfs fs;
+        struct statx st;
+
+        identity[0] = '\0';
+        if (statx(t->root, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st) == 0 &&
+            st.stx_mask & STATX_BTIME && st.stx_btime.tv_sec > 0 && fstatvfs(t->root, &fs) == 0)
+                text_format(identity, IDENTITY, "%llx %llu %lld.%09u", (unsigned long long)fs.f_fsid,
+                            (unsigned long long)st.stx_ino, (long long)st.stx_btime.tv_sec,
+                            st.stx_btime.tv_nsec);
+}
+
+static bool restore_mark(const struct own_state *s, const struct tree *t)
+{
+        if (tree_set_mark(t, s->mark) < 0)
+                return false;
+        log_info(
+                "%s: restored the extended attribute that marks the mirrored directory, which another program had changed; no action is needed",
+                t->path);
+        return true;
+}
+
+/* A different mark is not replaced here, because the disk might be a clone of another node's disk. */
+bool own_state_recognize(struct own_state *s, const struct tree *t, struct manifest *m, const char *found,
+                         const char *known)
+{
+        char identity[IDENTITY], recorded[IDENTITY] = "";
+        bool marked = strcmp(found, known) == 0;
+
+        text_copy(s->mark, sizeof(s->mark), known);
+        identify(t, identity);
+        manifest_begin(m);
+        manifest_bytes(m, "directory", recorded, sizeof(recorded) - 1);
+        bool same = strcmp(identity, recorded) == 0;
+        if (marked && !same)
+                manifest_set_bytes(m, "directory", identity, strlen(identity));
+        (void)manifest_commit(m);
+        return marked || (!found[0] && identity[0] && same && restore_mark(s, t));
+}
+
+void own_state_keep_mark(const struct own_state *s, const struct tree *t)
+{
+        char mark[TREE_MARK];
+
+        if (tree_mark(t, mark) < 0 || strcmp(mark, s->mark) != 0)
+                (void)restore_mark(s, t);
+}
+
+void own_state_keep_work(struct own_state *s, const struct tree *t)
+{
+        int64_t now = mirror_now_ms();
+
+        if (tree_has_work(t)) {
+                s->work_missed_ms = 0;
+        } else if (!s->work_missed_ms) {
+                s->work_missed_ms = now;
+        } else if (now - s->work_missed_ms >= REMOVAL_MS) {
+                s->work_missed_ms = now;
+                if (tree_restore_work(t) == 0)
+                        log_warning(
+                                "%s: created the work directory %s again; another program had removed it, with any quarantined files in it; exclude that directory from cleanup and deployment jobs",
+                                t->path, t->work);
+        }
+}

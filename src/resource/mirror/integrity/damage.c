@@ -1,0 +1,328 @@
+/* Keeps the process-wide list of damaged files, classifies the damage, and reports it to operators. */
+#include "resource/mirror/integrity/damage.h"
+
+#include "base/log.h"
+#include "base/system/mount_table.h"
+#include "base/text.h"
+#include "resource/mirror/backlog.h"
+#include "resource/mirror/scan/content.h"
+#include "resource/mirror/problems.h"
+#include "resource/mirror/request/format.h"
+
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <pthread.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+
+#define PATH_SHOWN 80 /* trailing bytes of a path that fit into a problem's message */
+#define FIXED      offsetof(struct damage, path)
+
+static const char *const kind_names[DAMAGE_KINDS] = {"damaged", "unreadable", "unrecorded", "ambiguous"};
+
+/* The list, sorted by inode. Each entry is a `struct damage` that is truncated after the null byte of its
+ * path. */
+static struct {
+        pthread_mutex_t lock;
+        _Atomic size_t count;
+        _Atomic uint64_t generation;
+        struct entry {
+                uint64_t inode;
+                char *bytes;
+        } entry[DAMAGE_MAX];
+} list = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+/* --- The list --- */
+
+static size_t lower_bound(uint64_t inode)
+{
+        size_t from = 0, to = list.count;
+
+        while (from < to) {
+                size_t middle = from + (to - from) / 2;
+                if (list.entry[middle].inode < inode)
+                        from = middle + 1;
+                else
+                        to = middle;
+        }
+        return from;
+}
+
+static bool is_at(size_t i, uint64_t inode)
+{
+        return i < list.count && list.entry[i].inode == inode;
+}
+
+static void unpack(size_t i, struct damage *ret)
+{
+        memcpy(ret, list.entry[i].bytes, FIXED + strlen(list.entry[i].bytes + FIXED) + 1);
+}
+
+bool damage_put(const struct damage *d)
+{
+        size_t size = FIXED + strlen(d->path) + 1;
+        char *bytes = malloc(size);
+
+        if (!bytes)
+                return false;
+        memcpy(bytes, d, size);
+        pthread_mutex_lock(&list.lock);
+        size_t i = lower_bound(d->inode);
+        bool known = is_at(i, d->inode), fits = known || list.count < DAMAGE_MAX;
+        if (known) {
+                free(list.entry[i].bytes);
+        } else if (fits) {
+                memmove(&list.entry[i + 1], &list.entry[i], (list.count - i) * sizeof(list.entry[0]));
+                list.count++;
+        }
+        if (fits)
+                list.entry[i] = (struct entry){.inode = d->inode, .bytes = bytes};
+        else
+                free(bytes);
+        list.generation++;
+        pthread_mutex_unlock(&list.lock);
+        return fits;
+}
+
+bool damage_get(uint64_t inode, struct damage *ret)
+{
+        if (list.count == 0)
+                return false;
+        pthread_mutex_lock(&list.lock);
+        size_t i = lower_bound(inode);
+        bool found = is_at(i, inode);
+        if (found)
+                unpack(i, ret);
+        pthread_mutex_unlock(&list.lock);
+        return found;
+}
+
+bool damage_next(uint64_t after, struct damage *ret)
+{
+        pthread_mutex_lock(&list.lock);
+        size_t i = lower_bound(after);
+        i += is_at(i, after);
+        bool found = i < list.count;
+        if (found)
+                unpack(i, ret);
+        pthread_mutex_unlock(&list.lock);
+        return found;
+}
+
+void damage_remove(uint64_t inode)
+{
+        if (list.count == 0)
+                return;
+        pthread_mutex_lock(&list.lock);
+        size_t i = lower_bound(inode);
+        if (is_at(i, inode)) {
+                free(list.entry[i].bytes);
+                list.count--;
+                memmove(&list.entry[i], &list.entry[i + 1], (list.count - i) * sizeof(list.entry[0]));
+                list.generation++;
+        }
+        pthread_mutex_unlock(&list.lock);
+}
+
+void damage_abandon(const char *tree)
+{
+        struct damage d = {0};
+
+        while (damage_next(d.inode, &d)) {
+                log_warning(
+                        "%s/%s did not match its checksum and might be damaged. haven now replicates the file without repairing it, because the manifest (file index) with the checksums was lost. Compare the file with a backup or with the quarantined versions on the replicas ('haven files')",
+                        tree, text_clean(d.path));
+                damage_remove(d.inode);
+        }
+}
+
+void damage_set_failure(uint64_t inode, const char *why)
+{
+        char text[DAMAGE_REASON];
+
+        text_copy(text, sizeof(text), why);
+        pthread_mutex_lock(&list.lock);
+        size_t i = lower_bound(inode);
+        char *failure = is_at(i, inode) ? list.entry[i].bytes + offsetof(struct damage, failure) : NULL;
+        if (failure && strcmp(failure, text_clean(text)) != 0) {
+                text_copy(failure, DAMAGE_REASON, text);
+                list.generation++;
+        }
+        pthread_mutex_unlock(&list.lock);
+}
+
+size_t damage_count(void)
+{
+        return list.count;
+}
+
+uint64_t damage_generation(void)
+{
+        return list.generation;
+}
+
+/* --- Causes of a mismatch --- */
+
+/* Returns true if any btrfs file system is mounted with nodatasum. All mounts are checked, because the option
+ * leaves no visible flag on a file, and a subvolume cannot be matched to its mount by its device number. */
+static bool any_btrfs_lacks_checksums(void)
+{
+        struct mount_table t;
+        bool lacks = false;
+
+        if (mount_table_read("/proc/self/mountinfo", &t) < 0)
+                return true;
+        for (size_t i = 0; i < t.count; i++)
+                lacks |=
+                        strcmp(t.entry[i].type, "btrfs") == 0 && text_has_word(t.entry[i].super, "nodatasum");
+        mount_table_free(&t);
+        return lacks;
+}
+
+/* The result depends on what the file system guarantees:
+ * - btrfs has its own checksums and fails a read of damaged data. Readable content is therefore what was
+ *   written, and the manifest is wrong.
+ * - ext4 and XFS update the timestamps for every write, so different content is damage. The exception is ext4
+ *   with 128-byte inodes, which stores whole seconds and misses a second write within one second.
+ * - Other file systems, such as tmpfs, may miss a write through a memory mapping, so the cause is unknown. */
+enum damage_kind damage_classify(int fd)
+{
+        struct statfs fs;
+        struct stat st;
+        int flags = 0;
+
+        if (fstatfs(fd, &fs) == -1 || content_is_written(fd))
+                return DAMAGE_AMBIGUOUS;
+        if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC)
+                return fstat(fd, &st) == 0 && st.st_ctim.tv_nsec != 0 ? DAMAGE_CORRUPT : DAMAGE_AMBIGUOUS;
+        bool checksummed = (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC &&
+                           ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL) &&
+                           !any_btrfs_lacks_checksums();
+        return checksummed ? DAMAGE_UNRECORDED : DAMAGE_AMBIGUOUS;
+}
+
+const char *damage_kind_name(enum damage_kind kind)
+{
+        return kind_names[kind];
+}
+
+void damage_describe(const struct damage *d, char *text, size_t size)
+{
+        static const char *const phrases[DAMAGE_KINDS] = {
+                [DAMAGE_CORRUPT] = "is damaged (checksum mismatch)",
+                [DAMAGE_UNREADABLE] = "is damaged (read error)",
+                [DAMAGE_UNRECORDED] = "is intact, but the other nodes have a different version",
+                [DAMAGE_AMBIGUOUS] =
+                        "does not match its checksum, so it is damaged or a program changed it without updating its timestamp"};
+
+        text_format(text, size, "%s%s%s", phrases[d->kind], d->failure[0] ? "; not repaired: " : "",
+                    d->failure);
+}
+
+/* --- Reports --- */
+
+struct summary {
+        const char *code;
+        size_t count;
+        char first[2 * DAMAGE_REASON];
+};
+
+static void summarize(struct summary *s, const char *path, const char *reason)
+{
+        size_t n = strlen(path);
+
+        if (s->count++ == 0)
+                text_format(s->first, sizeof(s->first), "%s%s %s", n > PATH_SHOWN ? "..." : "",
+                            n > PATH_SHOWN ? path + n - PATH_SHOWN : path, reason);
+}
+
+static void raise_problem(const struct summary *s)
+{
+        if (s->count == 0)
+                mirror_problem_clear(s->code);
+        else if (s->count == 1)
+                mirror_problem_set(s->code, "%s", s->first);
+        else
+                mirror_problem_set(s->code, "%zu files are affected; for example, %s", s->count, s->first);
+}
+
+void damage_report(void)
+{
+        struct summary damaged = {.code = "mirror-files-damaged"},
+                       different = {.code = "mirror-files-differ"};
+        char reason[2 * DAMAGE_REASON];
+        struct damage d = {0};
+
+        backlog_pass_begin(BACKLOG_VERIFY);
+        while (damage_next(d.inode, &d)) {
+                damage_describe(&d, reason, sizeof(reason));
+                backlog_set(BACKLOG_VERIFY, "", d.path, BACKLOG_FAILED, "%s", reason);
+                summarize(d.kind == DAMAGE_CORRUPT || d.kind == DAMAGE_UNREADABLE ? &damaged : &different,
+                          d.path, reason);
+        }
+        backlog_pass_end(BACKLOG_VERIFY);
+        raise_problem(&damaged);
+        raise_problem(&different);
+}
+
+/* --- The stored form --- */
+
+json_t *damage_to_json(void)
+{
+        char recorded[2 * MIRROR_HASH + 1], found[2 * MIRROR_HASH + 1];
+        json_t *files = json_array();
+        struct damage d = {0};
+
+        while (damage_next(d.inode, &d)) {
+                sodium_bin2hex(recorded, sizeof(recorded), d.recorded, MIRROR_HASH);
+                sodium_bin2hex(found, sizeof(found), d.found, MIRROR_HASH);
+                json_t *file =
+                        json_pack("{s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:b}", "inode", (json_int_t)d.inode,
+                                  "ctime", (json_int_t)d.ctime, "mtime", (json_int_t)d.mtime, "size",
+                                  (json_int_t)d.size, "recorded", recorded, "found", found, "kind",
+                                  kind_names[d.kind], "automatic", (int)d.automatic);
+                json_array_append_new(files, request_set_name(file, "path", d.path));
+        }
+        return json_pack("{s:o}", "files", files);
+}
+
+static bool read_hash(const char *hex, uint8_t hash[static MIRROR_HASH])
+{
+        size_t n = 0;
+
+        return sodium_hex2bin(hash, MIRROR_HASH, hex, strlen(hex), NULL, &n, NULL) == 0 && n == MIRROR_HASH;
+}
+
+static void read_entry(json_t *file)
+{
+        json_int_t inode, ctime, mtime, size;
+        const char *recorded, *found, *kind;
+        int automatic;
+
+        if (json_unpack(file, "{s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:b}", "inode", &inode, "ctime", &ctime,
+                        "mtime", &mtime, "size", &size, "recorded", &recorded, "found", &found, "kind", &kind,
+                        "automatic", &automatic) < 0)
+                return;
+        struct damage d = {.inode = (uint64_t)inode,
+                           .ctime = ctime,
+                           .mtime = mtime,
+                           .size = (uint64_t)size,
+                           .automatic = automatic};
+        while (d.kind < DAMAGE_KINDS && strcmp(kind_names[d.kind], kind) != 0)
+                d.kind++;
+        if (d.kind < DAMAGE_KINDS && read_hash(recorded, d.recorded) && read_hash(found, d.found) &&
+            request_get_name(file, "path", d.path, sizeof(d.path)))
+                (void)damage_put(&d);
+}
+
+void damage_from_json(const json_t *json)
+{
+        const json_t *files = json_object_get(json, "files");
+
+        for (size_t i = 0; i < json_array_size(files); i++)
+                read_entry(json_array_get(files, i));
+}

@@ -1,0 +1,59 @@
+/* Lists the files on this node whose content does not match the checksum in the manifest (M27).
+ *
+ * There is one list per process, and any thread may use it. A file is identified by its inode, so an entry
+ * covers all hard links and survives a rename. Scans leave the original checksum of a listed file in the
+ * manifest, so the mismatching content is never published as a new version. */
+#pragma once
+
+#include "resource/mirror/manifest/item.h"
+
+#include <jansson.h>
+
+#define DAMAGE_MAX    20000 /* maximum number of entries */
+#define DAMAGE_REASON 200
+
+enum damage_kind {
+        DAMAGE_CORRUPT,    /* the content has changed although nothing has written to the file */
+        DAMAGE_UNREADABLE, /* the disk reports an error */
+        DAMAGE_UNRECORDED, /* the content is as it was written, and the manifest is wrong */
+        DAMAGE_AMBIGUOUS,  /* either the content or the manifest is wrong */
+        DAMAGE_KINDS
+};
+
+struct damage {
+        uint64_t inode;
+        int64_t ctime, mtime; /* the file's timestamps when it was read */
+        uint64_t size;
+        uint8_t recorded[MIRROR_HASH], found[MIRROR_HASH];
+        enum damage_kind kind;
+        bool automatic;              /* repair without waiting for 'haven mirror verify --repair' */
+        char failure[DAMAGE_REASON]; /* why the last repair failed; may be "" */
+        char path[ITEM_PATH];        /* one of the file's names; must be the last member */
+};
+
+/* Adds or replaces the entry for the inode. Returns false if the list is full or memory is exhausted. */
+bool damage_put(const struct damage *d);
+bool damage_get(uint64_t inode, struct damage *ret);
+/* Gets the entry with the lowest inode number above `after`. Returns false if there is none. */
+bool damage_next(uint64_t after, struct damage *ret);
+void damage_remove(uint64_t inode);
+/* Logs and removes all entries. Called when the manifest has lost the hash seed, without which the recorded
+ * checksums are useless. `tree` is the path of the mirrored directory, for the log message. */
+void damage_abandon(const char *tree);
+void damage_set_failure(uint64_t inode, const char *why);
+size_t damage_count(void);
+/* Returns a counter that changes whenever the list changes. */
+uint64_t damage_generation(void);
+
+/* Determines the kind of damage for an open file whose content differs from the recorded one although its
+ * timestamps match. */
+enum damage_kind damage_classify(int fd);
+const char *damage_kind_name(enum damage_kind kind);
+/* Formats a description that is meant to follow the file's name in a message. */
+void damage_describe(const struct damage *d, char *text, size_t size);
+/* Updates the problems in `haven health` and the entries in `haven mirror list`. */
+void damage_report(void);
+
+/* Convert the list to and from its stored form. damage_from_json() ignores invalid entries. */
+json_t *damage_to_json(void);
+void damage_from_json(const json_t *json);

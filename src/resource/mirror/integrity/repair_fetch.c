@@ -1,0 +1,217 @@
+/* Lets the primary fetch the intact content of a damaged file from a replica.
+ *
+ * The request has the members "checksum" and "size". Each row of the reply has "offset" and "data" (base64),
+ * or is an empty keepalive. Zeros are not sent. */
+#include "resource/mirror/integrity/repair.h"
+
+#include "base/io.h"
+#include "base/text.h"
+#include "resource/mirror/fs/sparse.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BLOCK      32768
+#define BASE64     sodium_base64_VARIANT_ORIGINAL
+#define CANDIDATES 8
+#define KEEPALIVE  2000  /* ms between keepalive rows */
+#define SILENCE    30000 /* timeout for the next row, in ms */
+#define POLL_MS    200
+
+/* --- On the replica --- */
+
+struct sender {
+        struct mirror_request *request;
+        int64_t sent_ms;
+};
+
+static bool keep_alive(void *user, uint64_t bytes)
+{
+        struct sender *s = user;
+
+        if (mirror_now_ms() < s->sent_ms + KEEPALIVE)
+                return true;
+        s->sent_ms = mirror_now_ms();
+        return request_reply(s->request, json_object());
+}
+
+static bool collect_candidate(void *user, const char *dir, const struct row *r)
+{
+        struct marks *candidates = user;
+
+        marks_add_name(candidates, dir, r->name);
+        return candidates->count < CANDIDATES;
+}
+
+static int open_intact(struct checker *c, const char *mark, const uint8_t hash[static MIRROR_HASH])
+{
+        struct checker_cursor at;
+        char path[ITEM_PATH];
+        struct damage d;
+        struct row r;
+
+        if (!item_path(mark, marks_name(mark), path) || checker_find(c, path, &at, &r) <= 0)
+                return -1;
+        bool intact = memcmp(r.is.hash, hash, MIRROR_HASH) == 0 &&
+                      checker_check(c, at.dir, &r, &d) == CHECKER_INTACT;
+        int fd = intact ? checker_open_file(&c->tree, at.dir, &r) : -1;
+        row_done(&r);
+        return fd;
+}
+
+static int find_intact(struct checker *c, const uint8_t hash[static MIRROR_HASH])
+{
+        struct marks candidates = {0};
+        int fd = -1;
+
+        manifest_begin(c->manifest);
+        manifest_with_hash(c->manifest, hash, collect_candidate, &candidates);
+        (void)manifest_commit(c->manifest);
+        for (size_t i = 0; i < candidates.count && fd == -1; i++)
+                fd = open_intact(c, candidates.dir[i], hash);
+        marks_clear(&candidates);
+        return fd;
+}
+
+static void send_content(struct checker *c, struct mirror_request *r, int fd, uint64_t size)
+{
+        static _Atomic uint64_t rate;
+        char text[sodium_base64_ENCODED_LEN(BLOCK, BASE64)];
+
+        rate = r->node.want.rate;
+        if (r->wire)
+                wire_pace(r->wire, &rate);
+        for (uint64_t at = 0;
+             (at = hole_end(fd, at, size)) < size && !r->closed && checker_continues(c, 0);) {
+                ssize_t n = pread(fd, c->buffer, BLOCK, (off_t)at);
+                if (n <= 0) {
+                        request_fail(r, "cannot read the intact copy of the file");
+                        return;
+                }
+                if (!is_zero(c->buffer, (size_t)n))
+                        request_reply(r, json_pack("{s:I, s:s}", "offset", (json_int_t)at, "data",
+                                                   sodium_bin2base64(text, sizeof(text), c->buffer, (size_t)n,
+                                                                     BASE64)));
+                at += (uint64_t)n;
+        }
+}
+
+void repair_serve_content(struct mirror_request *r)
+{
+        const char *hex = json_string_value(json_object_get(r->arguments, "checksum"));
+        struct sender s = {.request = r, .sent_ms = mirror_now_ms()};
+        struct checker c = {.m = r->m, .progress = keep_alive, .user = &s};
+        uint8_t hash[MIRROR_HASH] = {0};
+        char why[TREE_WHY] = "the mirrored directory is not available";
+
+        if (!hex || sodium_hex2bin(hash, sizeof(hash), hex, strlen(hex), NULL, NULL, NULL) != 0) {
+                request_fail(r, "the repair request contains an invalid checksum");
+                return;
+        }
+        if (!r->node.tree_is_open || !checker_open(&c, r->settings->path, why)) {
+                request_fail(r, "%s", why);
+                return;
+        }
+        int fd = find_intact(&c, hash);
+        if (fd == -1) {
+                request_fail(r, "there is no intact copy");
+        } else {
+                send_content(&c, r, fd, (uint64_t)json_integer_value(json_object_get(r->arguments, "size")));
+                close(fd);
+        }
+        checker_close(&c);
+}
+
+/* --- On the primary --- */
+
+static bool wait_for_row(struct checker *c, struct wire *call)
+{
+        for (int waited = 0; waited < SILENCE && checker_continues(c, 0); waited += POLL_MS)
+                if (wire_wait(call, POLL_MS))
+                        return true;
+        return false;
+}
+
+static int write_row(struct checker *c, const json_t *row, int fd, uint64_t size)
+{
+        const char *data = json_string_value(json_object_get(row, "data"));
+        uint64_t offset = (uint64_t)json_integer_value(json_object_get(row, "offset"));
+        size_t n = 0;
+
+        if (!data)
+                return 0;
+        if (sodium_base642bin(c->buffer, BLOCK, data, strlen(data), NULL, &n, NULL, BASE64) != 0 ||
+            offset > size || n > size - offset)
+                return -EBADMSG;
+        return io_pwrite_all(fd, c->buffer, n, offset);
+}
+
+/* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right
+ * content, or another negative errno. */
+static int receive_content(struct checker *c, struct wire *call, const struct damage *d, int fd)
+{
+        int error = ftruncate(fd, 0) == -1 || ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
+        char why[REQUEST_ERROR] = "";
+        uint8_t hash[MIRROR_HASH];
+
+        for (bool more = true; more && !error;) {
+                if (!wait_for_row(c, call))
+                        return -ESTALE;
+                json_t *row = request_call_next(call, NULL, why);
+                more = row != NULL;
+                error = write_row(c, row, fd, d->size);
+                json_decref(row);
+        }
+        if (error || why[0])
+                return error ? error : -ESTALE;
+        error = checker_hash(c, fd, d->size, hash);
+        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH) == 0 ? 0 : -ESTALE;
+}
+
+/* Requests the content from one node. Returns -EHOSTUNREACH if the node has not accepted the request. */
+static int fetch_from(struct checker *c, const char *address, const struct damage *d, int fd)
+{
+        char hex[2 * MIRROR_HASH + 1], why[REQUEST_ERROR];
+        json_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
+                                    sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH), "size",
+                                    (json_int_t)d->size);
+        struct wire *call = request_call_open(c->m, address, request, why);
+        int error = call ? receive_content(c, call, d, fd) : -EHOSTUNREACH;
+
+        wire_close(call);
+        json_decref(request);
+        return error;
+}
+
+bool repair_fetch(struct checker *c, const char *addresses, const struct damage *d,
+                  char why[static DAMAGE_REASON])
+{
+        int fd = repair_create_replacement(&c->tree, d), error = fd < 0 ? fd : -ESTALE;
+        char address[IP_TEXT], unreachable[IP_TEXT] = "";
+
+        for (const char *at = addresses; *at && error == -ESTALE; at += strcspn(at, " "), at += *at == ' ') {
+                text_format(address, sizeof(address), "%.*s", (int)strcspn(at, " "), at);
+                error = fetch_from(c, address, d, fd);
+                if (error == -EHOSTUNREACH) {
+                        text_copy(unreachable, sizeof(unreachable), address);
+                        error = -ESTALE;
+                }
+        }
+        if (!error && fsync(fd) == -1)
+                error = -errno;
+        if (fd >= 0)
+                close(fd);
+        if (!error)
+                return true;
+        if (error != -ESTALE)
+                text_copy(why, DAMAGE_REASON, strerror(-error));
+        else if (unreachable[0])
+                text_format(why, DAMAGE_REASON,
+                            "the replica at %s is offline or runs an earlier release of haven", unreachable);
+        else
+                text_copy(why, DAMAGE_REASON, "no replica has an intact copy");
+        repair_drop_replacement(&c->tree, d->inode);
+        return false;
+}

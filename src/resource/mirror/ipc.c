@@ -1,0 +1,200 @@
+/* Encodes and decodes the JSON messages between haven-core and haven-mirror. Both programs link this file. */
+#include "resource/mirror/ipc.h"
+
+#include "base/json.h"
+#include "base/text.h"
+
+#include <jansson.h>
+#include <string.h>
+
+static const char *const goals[MIRROR_GOALS] = {"rest", "follow", "lead"};
+static const char *const roles[MIRROR_ROLES] = {"idle", "follows", "leads", "failed"};
+static const char *const marks[MIRROR_MARKS] = {"unknown", "empty", "found", "copy", "lost"};
+
+void mirror_name(const char *cluster, const char *group, const char *path, char ret_name[static MIRROR_NAME])
+{
+        text_format(ret_name, MIRROR_NAME, "%s %s %s", cluster, group, path);
+}
+
+size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size)
+{
+        return json_encode_and_release(
+                json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:o}}", "settings",
+                          "cluster", s->cluster, "node", s->node, "path", s->path, "name", s->name,
+                          "manifest", s->manifest, "address", s->address, "port", (int)s->port, "secret",
+                          s->secret, "receivers", s->receivers, "owners", s->owners, "run_dir", s->run_dir,
+                          "options", mirror_options_to_json(&s->options)),
+                text, size);
+}
+
+size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
+{
+        return json_encode_and_release(
+                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want", goals[w->goal],
+                          "heir", w->heir, "others", w->others, "peers", w->peers, "epoch", w->epoch, "owner",
+                          w->owner, "begin", (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
+                          (json_int_t)w->rate, "loss_ms", (json_int_t)w->loss_ms, "order",
+                          (json_int_t)w->order),
+                text, size);
+}
+
+static json_t *write_problems(const struct mirror_said *s)
+{
+        json_t *problems = json_object();
+
+        for (size_t i = 0; i < s->problem_count; i++)
+                json_object_set_new(problems, s->problem[i].code, json_string(s->problem[i].cause));
+        return problems;
+}
+
+size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
+{
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < s->count; i++)
+                json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->receiver[i].node,
+                                                      "unfinished", (json_int_t)s->receiver[i].unfinished,
+                                                      "behind_ms", (json_int_t)s->receiver[i].behind_ms));
+        json_t *json = json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role",
+                                 roles[s->role], "order", (json_int_t)s->order, "mark", marks[s->mark],
+                                 "line", (json_int_t)s->line, "version", (json_int_t)s->version, "chosen",
+                                 (int)s->chosen, "unfinished", (json_int_t)s->unfinished, "behind_ms",
+                                 (json_int_t)s->behind_ms, "aside", (json_int_t)s->aside, "text", s->text,
+                                 "lacks", s->lacks, "receivers", list);
+        json_object_set_new(json, "opened", json_integer((json_int_t)s->opened));
+        json_object_set_new(json, "damaged", json_boolean(s->reboot.damaged));
+        json_object_set_new(json, "unpublished", json_boolean(s->reboot.unpublished));
+        json_object_set_new(json, "last_line", json_integer((json_int_t)s->handover.line));
+        json_object_set_new(json, "last_version", json_integer((json_int_t)s->handover.version));
+        json_object_set_new(json, "heir_has_last", json_boolean(s->handover.heir));
+        json_object_set_new(json, "all_have_last", json_boolean(s->handover.all));
+        json_object_set_new(json, "connected", json_boolean(s->connected));
+        json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
+        json_object_set_new(json, "received_ms", json_integer(s->received_ms));
+        json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
+        if (s->problem_count > 0)
+                json_object_set_new(json, "problems", write_problems(s));
+        return json_encode_and_release(json, text, size);
+}
+
+/* --- Decoding --- */
+
+bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *ret)
+{
+        json_t *json = json_loadb(text, n, 0, NULL), *s = json_object_get(json, "settings");
+        bool good = json_copy_string(s, "cluster", ret->cluster, sizeof(ret->cluster)) &&
+                    json_copy_string(s, "node", ret->node, sizeof(ret->node)) &&
+                    json_copy_string(s, "path", ret->path, sizeof(ret->path)) &&
+                    json_copy_string(s, "name", ret->name, sizeof(ret->name)) &&
+                    json_copy_string(s, "manifest", ret->manifest, sizeof(ret->manifest)) &&
+                    json_copy_string(s, "address", ret->address, sizeof(ret->address)) &&
+                    json_copy_string(s, "secret", ret->secret, sizeof(ret->secret)) &&
+                    json_copy_string(s, "receivers", ret->receivers, sizeof(ret->receivers)) &&
+                    json_copy_string(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
+                    mirror_options_from_json(json_object_get(s, "options"), &ret->options);
+
+        if (!json_copy_string(s, "run_dir", ret->run_dir, sizeof(ret->run_dir)))
+                ret->run_dir[0] = '\0';
+        ret->port = (uint16_t)json_get_integer(s, "port");
+        json_decref(json);
+        return good;
+}
+
+bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
+{
+        json_t *json = json_loadb(text, n, 0, NULL);
+        int goal = json_get_enum(json, "want", goals, MIRROR_GOALS);
+        bool good = goal >= 0 && json_copy_string(json, "epoch", ret->epoch, sizeof(ret->epoch)) &&
+                    json_copy_string(json, "owner", ret->owner, sizeof(ret->owner));
+
+        if (good)
+                ret->goal = (enum mirror_goal)goal;
+        if (!json_copy_string(json, "others", ret->others, sizeof(ret->others)))
+                ret->others[0] = '\0';
+        if (!json_copy_string(json, "peers", ret->peers, sizeof(ret->peers)))
+                ret->peers[0] = '\0';
+        if (!json_copy_string(json, "heir", ret->heir, sizeof(ret->heir)))
+                ret->heir[0] = '\0';
+        ret->begin = json_is_true(json_object_get(json, "begin"));
+        ret->settle_ms = (uint32_t)json_get_integer(json, "settle_ms");
+        ret->rate = (uint64_t)json_get_integer(json, "rate");
+        ret->loss_ms = json_get_integer(json, "loss_ms");
+        ret->order = (uint64_t)json_get_integer(json, "order");
+        json_decref(json);
+        return good;
+}
+
+static void read_receivers(const json_t *list, struct mirror_said *s)
+{
+        const json_t *one;
+        size_t i;
+
+        s->count = 0;
+        json_array_foreach(list, i, one)
+        {
+                struct mirror_receiver *r = &s->receiver[s->count];
+                if (s->count == COUNT(s->receiver) ||
+                    !json_copy_string(one, "node", r->node, sizeof(r->node)))
+                        break;
+                text_clean(r->node);
+                r->unfinished = (uint64_t)json_get_integer(one, "unfinished");
+                r->behind_ms = json_get_integer(one, "behind_ms");
+                s->count++;
+        }
+}
+
+static void read_problems(json_t *problems, struct mirror_said *s)
+{
+        const char *code;
+        const json_t *cause;
+
+        s->problem_count = 0;
+        json_object_foreach(problems, code, cause)
+        {
+                if (s->problem_count == MIRROR_PROBLEMS || !json_is_string(cause))
+                        break;
+                struct mirror_problem *p = &s->problem[s->problem_count++];
+                text_copy(p->code, sizeof(p->code), code);
+                text_copy(p->cause, sizeof(p->cause), json_string_value(cause));
+                text_clean(p->cause);
+        }
+}
+
+bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
+{
+        json_t *json = json_loadb(text, n, 0, NULL);
+        int role = json_get_enum(json, "role", roles, MIRROR_ROLES),
+            mark = json_get_enum(json, "mark", marks, MIRROR_MARKS);
+        bool good = role >= 0 && mark >= 0 && json_is_string(json_object_get(json, "text"));
+
+        if (good) {
+                ret->role = (enum mirror_role)role;
+                ret->mark = (enum mirror_mark)mark;
+                ret->order = (uint64_t)json_get_integer(json, "order");
+                ret->line = (uint64_t)json_get_integer(json, "line");
+                ret->version = (uint64_t)json_get_integer(json, "version");
+                ret->opened = (uint64_t)json_get_integer(json, "opened");
+                ret->reboot.damaged = json_is_true(json_object_get(json, "damaged"));
+                ret->reboot.unpublished = json_is_true(json_object_get(json, "unpublished"));
+                ret->handover.line = (uint64_t)json_get_integer(json, "last_line");
+                ret->handover.version = (uint64_t)json_get_integer(json, "last_version");
+                ret->handover.heir = json_is_true(json_object_get(json, "heir_has_last"));
+                ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
+                ret->connected = json_is_true(json_object_get(json, "connected"));
+                ret->sent_ms = json_get_integer(json, "sent_ms");
+                ret->received_ms = json_get_integer(json, "received_ms");
+                ret->idle_ms = json_get_integer(json, "idle_ms");
+                ret->chosen = json_is_true(json_object_get(json, "chosen"));
+                ret->unfinished = (uint64_t)json_get_integer(json, "unfinished");
+                ret->behind_ms = json_get_integer(json, "behind_ms");
+                ret->aside = (uint64_t)json_get_integer(json, "aside");
+                text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
+                text_clean(ret->text);
+                if (json_copy_string(json, "lacks", ret->lacks, sizeof(ret->lacks)))
+                        text_clean(ret->lacks);
+                read_receivers(json_object_get(json, "receivers"), ret);
+                read_problems(json_object_get(json, "problems"), ret);
+        }
+        json_decref(json);
+        return good;
+}

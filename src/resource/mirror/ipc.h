@@ -1,0 +1,147 @@
+/* The messages between haven-core and haven-mirror, as structs and as JSON. Each JSON text is one message on
+ * a SOCK_SEQPACKET socket, which is descriptor 3 in haven-mirror.
+ *
+ * haven-core sends the settings first, and then the complete desired state (struct mirror_want) whenever that
+ * changes. haven-mirror sends its status (struct mirror_said) on each change and at least once a second.
+ * Changing the settings requires a new haven-mirror process. When the socket is closed, haven-mirror removes
+ * the tree's write protection and exits. */
+#pragma once
+
+#include "base/net/ip.h"
+#include "resource/mirror/options.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define MIRROR_TALK_MAX 32768
+#define MIRROR_SETTINGS 24576 /* maximum size of the settings as JSON */
+#define MIRROR_FD       3
+#define MIRROR_NODES    16
+#define MIRROR_OTHERS   16 /* maximum number of receivers, which are replicas outside the cluster */
+#define MIRROR_NAMES    ((MIRROR_OTHERS)*64)
+#define MIRROR_COPIES   ((MIRROR_NODES)*64)
+#define MIRROR_NAME     256
+#define MIRROR_PROBLEMS 12
+#define MIRROR_ANY_HEIR "*"
+/* stands for changes that could not be published; no replica ever reaches this version */
+#define MIRROR_UNPUBLISHED INT64_MAX
+
+struct mirror_settings {
+        char cluster[64], node[64]; /* the names of the cluster and of this node */
+        char path[256];             /* the mirrored directory */
+        char name[MIRROR_NAME];     /* the result of mirror_name() */
+        char manifest[512];         /* path of this tree's manifest, which is outside the tree */
+        char run_dir[512];          /* directory for the socket of `haven mirror`; "" for no socket */
+        char address[IP_TEXT];      /* the address to listen on; "" to accept no connections */
+        uint16_t port;
+        char secret[65]; /* the key in hexadecimal; the same on all nodes */
+        char receivers
+                [MIRROR_NAMES]; /* names of the permitted receivers (net/keys.h), each followed by a space */
+        /* On a receiver, the addresses of the nodes, each followed by a space; one of them is the primary. On
+         * a node, "". */
+        char owners[MIRROR_NODES * IP_TEXT];
+        struct mirror_options options;
+};
+
+/* The desired role: none, replica or primary. */
+enum mirror_goal { MIRROR_REST, MIRROR_FOLLOW, MIRROR_LEAD, MIRROR_GOALS };
+
+struct mirror_want {
+        enum mirror_goal goal;
+        char epoch[24];      /* the primary's epoch */
+        char owner[IP_TEXT]; /* for MIRROR_FOLLOW: the primary's address */
+        bool begin; /* for MIRROR_LEAD: no node has a copy yet, so the local files are the initial content */
+        uint32_t settle_ms; /* when leaving MIRROR_LEAD: how long the replicas may take to catch up */
+        /* when leaving MIRROR_LEAD: the next primary or MIRROR_ANY_HEIR; "" if there is no switchover */
+        char heir[64];
+        int64_t loss_ms; /* the setting `loss` */
+        uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */
+        char others
+                /* names of the other nodes that replicate the tree, each followed by a space; "" if
+                 * unknown */
+                [MIRROR_COPIES];
+        char peers[MIRROR_NODES * IP_TEXT]; /* their addresses, in the same format */
+        uint64_t order;                     /* sequence number of this message; always increases */
+};
+
+enum mirror_role { MIRROR_IDLE, MIRROR_FOLLOWS, MIRROR_LEADS, MIRROR_FAILED, MIRROR_ROLES };
+
+/* The state of the tree. */
+enum mirror_mark {
+        MIRROR_UNKNOWN, /* not examined yet, or the directory is unavailable */
+        MIRROR_EMPTY,   /* never synchronized, and empty */
+        MIRROR_FOUND,   /* never synchronized, but has files */
+        /* has a valid replication position */
+        MIRROR_COPY,
+        MIRROR_LOST, /* a different directory has taken the place of the mirrored one (M1) */
+        MIRROR_MARKS
+};
+
+struct mirror_receiver {
+        char node[64];
+        uint64_t unfinished;
+        int64_t behind_ms; /* time since the replica was last up to date; -1 if it never was */
+};
+
+/* The result of the last run as primary, if it ended in an orderly way (M21). */
+struct mirror_handover {
+        /* the position that contains all changes of that run; `line` is 0 if unknown */
+        uint64_t line, version;
+        bool heir, all; /* whether the next primary has that position, and whether all other nodes have it */
+};
+
+/* Facts about the last run as primary, determined when the tree is opened, for example after a reboot
+ * (M22). */
+struct mirror_reboot {
+        bool damaged; /* the disk has lost files that a replica may have */
+        /* the disk has changes that were never published, so that no replication position includes them */
+        bool unpublished;
+};
+
+/* A problem for `haven health` (problems.h). */
+struct mirror_problem {
+        char code[48], cause[256];
+};
+
+/* The status of haven-mirror. */
+struct mirror_said {
+        enum mirror_role role;
+        uint64_t order; /* sequence number of the struct mirror_want that is in effect */
+        enum mirror_mark mark;
+        uint64_t line, version; /* the replication position (M19) */
+        uint64_t
+                /* the timeline that this node last began as primary; 0 if there is none, or if the node has
+                 * since replicated from another primary */
+                opened;
+        struct mirror_reboot reboot;
+        struct mirror_handover handover;
+        bool connected;  /* on a replica: the primary has accepted the connection */
+        int64_t sent_ms; /* CLOCK_BOOTTIME of this message */
+        int64_t idle_ms; /* on the primary: time since the scans last made progress */
+        bool chosen;     /* an operator has declared this node's files authoritative */
+        uint64_t unfinished;
+        /* on a replica: the replication lag; -1 if not up to date since the process started */
+        int64_t behind_ms;
+        int64_t received_ms; /* on a replica: CLOCK_BOOTTIME when it had all published changes, or 0 */
+        uint64_t aside;      /* number of files quarantined since the process started */
+        char text[512];      /* a status message for operators */
+        char lacks[512];     /* one of the files that this replica cannot get, with the reason, or "" */
+        size_t count;
+        struct mirror_receiver receiver[MIRROR_NODES + MIRROR_OTHERS];
+        size_t problem_count;
+        struct mirror_problem problem[MIRROR_PROBLEMS];
+};
+
+/* Builds a mirror's name, which is unique and is the same on all nodes. */
+void mirror_name(const char *cluster, const char *group, const char *path, char ret_name[static MIRROR_NAME]);
+
+/* Each of these functions encodes one message and returns its length, or 0 if it does not fit. */
+size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size);
+size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size);
+size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size);
+/* Each of these functions decodes one message. It returns false if the message has another type or lacks a
+ * required member. */
+bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *ret);
+bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret);
+bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret);

@@ -1,0 +1,26 @@
+/* The 128-bit content hash of a mirror. It is XXH3 with a secret that only the mirror's servers know, so that
+ * users cannot construct two contents with the same hash. */
+#pragma once
+
+#include "resource/mirror/manifest/item.h"
+
+#define HASH_SEED 32
+
+struct hash;
+
+/* Creates a hash state, or returns NULL if out of memory. sodium_init() must have been called. */
+struct hash *hash_new(const uint8_t seed[static HASH_SEED]);
+void hash_free(struct hash *h);
+void hash_begin(struct hash *h);
+void hash_add(struct hash *h, const void *bytes, size_t n);
+void hash_add_zeros(struct hash *h, uint64_t n);
+void hash_end(struct hash *h, uint8_t ret_hash[static MIRROR_HASH]);
+/* Caches the current state, so that a longer content that begins with this one can be hashed without
+ * rereading the beginning. `former` is the hash of a content whose cached state is no longer needed, or
+ * NULL. */
+void hash_keep(struct hash *h, const uint8_t *former);
+/* Restores the cached state of the content with this hash, as an alternative to hash_begin(). Returns false
+ * if that state is not cached. */
+bool hash_resume(struct hash *h, const uint8_t hash[static MIRROR_HASH]);
+/* Hashes a path in the tree, for use in the manifest's content lists (manifest.h). */
+void hash_path(struct hash *h, const char *path, uint8_t ret_hash[static MIRROR_HASH]);

@@ -1,0 +1,69 @@
+/* Announces a large file that is still being written on the primary, so that replicas can prefetch it. */
+#include "resource/mirror/primary/upload.h"
+
+#include "base/text.h"
+#include "resource/mirror/mirror.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define REPLACEABLE_MS 100 /* time without upload_note() after which another file may be tracked instead */
+#define EXPIRED_MS                                                                                           \
+        60000 /* Time without upload_note() after which the file stops being announced. This is long, because the scan that hashes the finished file does not call upload_note(). */
+
+static struct {
+        pthread_mutex_t lock;
+        char dir[ITEM_PATH], name[ITEM_NAME]; /* `name` is "" if no file is tracked */
+        int64_t noted_ms;
+} upload = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+void upload_note(const char *dir, const char *name, uint64_t size)
+{
+        int64_t now = mirror_now_ms();
+
+        if (size < UPLOAD_LEAST)
+                return;
+        pthread_mutex_lock(&upload.lock);
+        if (!upload.name[0] || now - upload.noted_ms > REPLACEABLE_MS ||
+            (strcmp(upload.name, name) == 0 && strcmp(upload.dir, dir) == 0)) {
+                text_copy(upload.dir, sizeof(upload.dir), dir);
+                text_copy(upload.name, sizeof(upload.name), name);
+                upload.noted_ms = now;
+        }
+        pthread_mutex_unlock(&upload.lock);
+}
+
+/* Returns true if an older version of the file is published. A delta transfer then probably costs less than
+ * prefetching the whole file. */
+static bool is_published(struct manifest *m, const struct say_upload *u)
+{
+        struct row r;
+
+        if (!manifest_get(m, u->file.dir, u->file.name, &r))
+                return false;
+        bool published = r.is.kind != ITEM_GONE;
+        row_done(&r);
+        return published;
+}
+
+void upload_announce(struct wire *w, const struct tree *t, struct manifest *m)
+{
+        struct say_upload u = {0};
+        struct stat st;
+
+        pthread_mutex_lock(&upload.lock);
+        if (mirror_now_ms() - upload.noted_ms > EXPIRED_MS)
+                upload.name[0] = '\0';
+        text_copy(u.file.dir, sizeof(u.file.dir), upload.dir);
+        text_copy(u.file.name, sizeof(u.file.name), upload.name);
+        pthread_mutex_unlock(&upload.lock);
+        int dir = !u.file.name[0] || is_published(m, &u) ? -1 : tree_directory(t, u.file.dir);
+        if (dir < 0)
+                return;
+        if (tree_stat(t, dir, u.file.name, &st) == 0 && S_ISREG(st.st_mode) && st.st_size >= UPLOAD_LEAST) {
+                u.file.size = (uint64_t)st.st_size;
+                u.inode = st.st_ino;
+                say_upload(w, &u);
+        }
+        close(dir);
+}

@@ -1,0 +1,292 @@
+/* The parent process on a receiver: starts, supervises and stops one haven-mirror for each mirrored
+ * directory. */
+#include "resource/mirror/receiver/receiver.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "resource/mirror/fs/private_mount.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <poll.h>
+#include <signal.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FILE_DEFAULT  "/etc/haven/mirror.conf"
+#define STATE_DEFAULT "/var/lib/haven-mirror"
+#define AGAIN         1000 /* minimum ms between two starts of a child */
+#define ENDS_WITHIN   100  /* time to wait for a child to exit, in tenths of a second */
+
+static const char usage[] =
+        "Usage: haven-mirror [-c FILE] [--state-dir DIR]\n"
+        "       haven-mirror --force DIRECTORY\n"
+        "\n"
+        "Replicates a cluster's mirrored directories to a server that is not a cluster node.\n"
+        "\n"
+        "  -c, --config FILE      configuration from 'haven files --receiver' (default: " FILE_DEFAULT ")\n"
+        "      --state-dir DIR    directory for the replication state (default: " STATE_DEFAULT
+        ")\n      --force DIRECTORY  declare that DIRECTORY is on a new disk and must be copied again from the primary\n  -h, --help             print this help and exit\n\nSee haven-mirror(8).\n";
+
+/* One child process. */
+struct keeper {
+        const struct receive_tree *tree;
+        int socket; /* -1 if the child is not running */
+        pid_t pid;
+        int64_t start_at; /* earliest time of the next start, in ms */
+        char text[MIRROR_TALK_MAX / 64];
+};
+
+static struct {
+        struct receive_file file;
+        const char *config, *state_dir;
+        struct keeper keeper[RECEIVE_TREES];
+        volatile sig_atomic_t ends;
+} self;
+
+/* Works like sd_notify(3), but avoids loading libsystemd into every haven-mirror process. */
+static void tell_systemd(const char *text)
+{
+        struct sockaddr_un to = {.sun_family = AF_UNIX};
+        const char *path = getenv("NOTIFY_SOCKET");
+        size_t n = path ? strlen(path) : 0;
+
+        if (n < 2 || n >= sizeof(to.sun_path) || (path[0] != '/' && path[0] != '@'))
+                return;
+        memcpy(to.sun_path, path, n);
+        if (path[0] == '@')
+                to.sun_path[0] = '\0';
+        int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        if (fd == -1)
+                return;
+        (void)sendto(fd, text, strlen(text), MSG_NOSIGNAL, (struct sockaddr *)&to,
+                     (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n));
+        close(fd);
+}
+
+/* --- One child process --- */
+
+static void give_orders(struct keeper *k)
+{
+        static char text[MIRROR_TALK_MAX];
+        const struct receive_tree *t = k->tree;
+        struct mirror_settings s = {.port = t->port, .options = t->options};
+        struct mirror_want w = {.goal = MIRROR_FOLLOW, .order = 1};
+
+        /* The cluster name is used only in the tree's identifying mark (M1), so a placeholder suffices. The
+         * real cluster name is part of the mirror's name. */
+        text_copy(s.cluster, sizeof(s.cluster), "-");
+        text_copy(s.node, sizeof(s.node), self.file.receiver);
+        text_copy(s.path, sizeof(s.path), t->path);
+        text_copy(s.name, sizeof(s.name), t->name);
+        text_format(s.manifest, sizeof(s.manifest), "%s/%08x", self.state_dir, text_id(t->path));
+        text_copy(s.address, sizeof(s.address), self.file.address);
+        text_copy(s.secret, sizeof(s.secret), t->secret);
+        text_copy(s.owners, sizeof(s.owners), t->owners);
+        text_copy(w.owner, sizeof(w.owner), t->owner);
+        size_t n = mirror_settings_write(&s, text, sizeof(text));
+        (void)send(k->socket, text, n, MSG_NOSIGNAL);
+        n = mirror_want_write(&w, text, sizeof(text));
+        (void)send(k->socket, text, n, MSG_NOSIGNAL);
+        explicit_bzero(text, sizeof(text));
+        explicit_bzero(&s, sizeof(s));
+}
+
+static _Noreturn void become_one(int socket)
+{
+        sigset_t none;
+
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* src/base/child/version_check.c checks this variable. */
+        /* A signal from the terminal should reach only the parent. The child cleans up when its socket is
+         * closed. */
+        setpgid(0, 0);
+        if (socket == MIRROR_FD)
+                fcntl(socket, F_SETFD, 0);
+        else
+                dup2(socket, MIRROR_FD);
+        execl("/proc/self/exe", "haven-mirror", (char *)NULL);
+        _exit(EXIT_FAILURE);
+}
+
+static void start(struct keeper *k)
+{
+        int ends[2];
+
+        k->start_at = clock_now_ms(CLOCK_BOOTTIME) + AGAIN;
+        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == -1)
+                return;
+        k->pid = fork();
+        if (k->pid == 0)
+                become_one(ends[1]);
+        close(ends[1]);
+        if (k->pid == -1) {
+                close(ends[0]);
+                return;
+        }
+        k->socket = ends[0];
+        give_orders(k);
+}
+
+static void stop(struct keeper *k)
+{
+        if (k->socket != -1)
+                close(k->socket);
+        k->socket = -1;
+        for (int i = 0; k->pid > 0 && i < ENDS_WITHIN && waitpid(k->pid, NULL, WNOHANG) == 0; i++)
+                usleep(100000);
+        k->pid = 0;
+}
+
+static void describe(const struct mirror_said *s, char *text, size_t size)
+{
+        if (s->text[0])
+                text_copy(text, size, s->text);
+        else if (s->problem_count > 0)
+                text_copy(text, size, s->problem[0].cause);
+        else if (s->unfinished > 0)
+                text_format(text, size, "%llu file%s pending", (unsigned long long)s->unfinished,
+                            s->unfinished > 1 ? "s" : "");
+        else
+                text_copy(text, size, s->behind_ms < 0 ? "synchronizing" : "up to date");
+}
+
+static void tell_all(void)
+{
+        char text[4096];
+        size_t n = text_format(text, sizeof(text), "STATUS=");
+
+        for (size_t i = 0; i < self.file.count; i++)
+                n += text_format(text + n, sizeof(text) - n, "%s%s: %s", i ? "; " : "",
+                                 self.keeper[i].tree->path, self.keeper[i].text);
+        tell_systemd(text);
+}
+
+/* Processes one status message from the child. Returns false if the child has exited. */
+static bool hear(struct keeper *k)
+{
+        static char text[MIRROR_TALK_MAX];
+        static struct mirror_said said;
+        ssize_t n = recv(k->socket, text, sizeof(text), MSG_DONTWAIT);
+        char is[sizeof(k->text)];
+
+        if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR))
+                return false;
+        if (n < 0 || !mirror_said_read(text, (size_t)n, &said))
+                return true;
+        describe(&said, is, sizeof(is));
+        if (strcmp(is, k->text) != 0) {
+                text_copy(k->text, sizeof(k->text), is);
+                log_info("%s: %s", k->tree->path, is);
+                tell_all();
+        }
+        return true;
+}
+
+/* --- The main loop --- */
+
+static void on_signal(int number)
+{
+        (void)number;
+        self.ends = 1;
+}
+
+static void serve(const sigset_t *waiting)
+{
+        struct pollfd p[RECEIVE_TREES];
+        struct timespec each = {.tv_nsec = 200000000};
+
+        while (!self.ends) {
+                for (size_t i = 0; i < self.file.count; i++) {
+                        struct keeper *k = &self.keeper[i];
+                        if (k->socket == -1 && clock_now_ms(CLOCK_BOOTTIME) >= k->start_at)
+                                start(k);
+                        p[i] = (struct pollfd){.fd = k->socket, .events = POLLIN};
+                }
+                if (ppoll(p, self.file.count, &each, waiting) <= 0)
+                        continue;
+                for (size_t i = 0; i < self.file.count; i++)
+                        if (p[i].revents && !hear(&self.keeper[i])) {
+                                log_warning("%s: the replication process has exited; restarting it",
+                                            self.keeper[i].tree->path);
+                                stop(&self.keeper[i]);
+                        }
+        }
+        for (size_t i = 0; i < self.file.count; i++)
+                stop(&self.keeper[i]);
+}
+
+static void on_mistake(void *user, const char *file, int line, const char *text)
+{
+        (void)user;
+        config_print_mistake(stderr, file, line, text);
+}
+
+static int force(const char *path)
+{
+        int error = apart_order(path, "new");
+
+        if (error)
+                fprintf(stderr,
+                        "haven-mirror: cannot mark %s as a new disk: %s; run the command as root on an existing, writable directory\n",
+                        path, strerror(-error));
+        return error ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+int receive_main(int argc, char **argv)
+{
+        enum { OPTION_FORCE = 256, OPTION_STATE_DIR };
+        static const struct option longs[] = {{"config", required_argument, NULL, 'c'},
+                                              {"force", required_argument, NULL, OPTION_FORCE},
+                                              {"state-dir", required_argument, NULL, OPTION_STATE_DIR},
+                                              {"help", no_argument, NULL, 'h'},
+                                              {0}};
+        struct sigaction action = {.sa_handler = on_signal};
+        sigset_t ending, before;
+
+        self.config = FILE_DEFAULT;
+        self.state_dir = STATE_DEFAULT;
+        for (int option; (option = getopt_long(argc, argv, "c:h", longs, NULL)) != -1;)
+                switch (option) {
+                case 'c': self.config = optarg; break;
+                case OPTION_STATE_DIR: self.state_dir = optarg; break;
+                case OPTION_FORCE: return force(optarg);
+                case 'h': fputs(usage, stdout); return EXIT_SUCCESS;
+                default: return 2;
+                }
+        if (optind < argc) {
+                fprintf(stderr, "haven-mirror: unexpected argument '%s'; see 'haven-mirror --help'\n",
+                        argv[optind]);
+                return 2;
+        }
+        if (receive_file_read(self.config, &self.file, on_mistake, NULL) < 0)
+                return 2;
+        if (mkdir(self.state_dir, 0700) == -1 && errno != EEXIST) {
+                log_error(
+                        "cannot create the state directory %s: %s; run haven-mirror as root, or choose another directory with --state-dir",
+                        self.state_dir, strerror(errno));
+                return EXIT_FAILURE;
+        }
+        for (size_t i = 0; i < self.file.count; i++)
+                self.keeper[i] = (struct keeper){.tree = &self.file.tree[i], .socket = -1};
+        sigemptyset(&ending);
+        sigaddset(&ending, SIGTERM);
+        sigaddset(&ending, SIGINT);
+        sigprocmask(SIG_BLOCK, &ending, &before);
+        sigaction(SIGTERM, &action, NULL);
+        sigaction(SIGINT, &action, NULL);
+        tell_systemd("READY=1");
+        serve(&before);
+        return EXIT_SUCCESS;
+}

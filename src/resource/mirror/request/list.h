@@ -1,0 +1,7 @@
+/* The handler of the request `list` (request.h), which reports the paths that are pending, failed or skipped
+ * on this node. */
+#pragma once
+
+#include "resource/mirror/request/request.h"
+
+void list_serve(struct mirror_request *r);

@@ -1,0 +1,373 @@
+/* Accepts requests from `haven mirror` and from other nodes, and runs or forwards each in its own thread. */
+#include "resource/mirror/request/request.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "base/net/vrf.h"
+#include "resource/mirror/net/listener.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#define TAG_JSON        1
+#define ID_MASK         0x52455155U /* distinguishes the ID for requests from the ID for replication */
+#define CLIENTS_MAX     64
+#define CONNECT_MS      3000
+#define POLL_MS         200
+#define SOCKET_CHECK_MS 2000
+#define RETRY_US        200000
+
+_Static_assert(REQUEST_MESSAGE <= WIRE_CONTENT, "a message must fit the connection between nodes");
+
+static struct {
+        struct mirror *m;
+        const struct mirror_settings *settings;
+        pthread_mutex_t lock; /* protects `node` */
+        struct request_node node;
+        atomic_int clients;
+} server = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+void request_set_node(const struct request_node *node)
+{
+        pthread_mutex_lock(&server.lock);
+        server.node = *node;
+        pthread_mutex_unlock(&server.lock);
+}
+
+void request_get_node(struct request_node *ret_node)
+{
+        pthread_mutex_lock(&server.lock);
+        *ret_node = server.node;
+        pthread_mutex_unlock(&server.lock);
+}
+
+/* --- Messages --- */
+
+/* Sends the message to `wire`, or to `fd` if `wire` is NULL. */
+static int send_json(struct wire *wire, int fd, const json_t *message)
+{
+        char text[REQUEST_MESSAGE];
+        size_t n = message ? json_dumpb(message, text, sizeof(text), JSON_COMPACT) : 0;
+
+        if (n == 0 || n > sizeof(text))
+                return -EMSGSIZE;
+        if (!wire)
+                return send(fd, text, n, MSG_NOSIGNAL) == -1 ? -errno : 0;
+        put_bytes(wire_begin(wire, TAG_JSON, n), text, n);
+        wire_end(wire);
+        return wire_flush(wire);
+}
+
+static json_t *receive_json(struct wire *wire)
+{
+        struct reader message;
+        uint8_t tag = 0;
+
+        while (tag != TAG_JSON)
+                if (wire_next(wire, &tag, &message) < 0)
+                        return NULL;
+        size_t n = reader_left(&message);
+        return json_loadb((const char *)get_bytes(&message, n), n, 0, NULL);
+}
+
+bool request_fail(struct mirror_request *r, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(r->error, sizeof(r->error), format, args);
+        va_end(args);
+        text_clean(r->error);
+        return false;
+}
+
+bool request_reply(struct mirror_request *r, json_t *row)
+{
+        json_t *message = json_pack("{s:o}", "row", row);
+        int error = r->closed ? -EPIPE : send_json(r->wire, r->fd, message);
+
+        json_decref(message);
+        if (error == -EMSGSIZE)
+                request_fail(
+                        r,
+                        "the output is incomplete, because one of its lines is too long to be sent; this does not affect replication");
+        else if (error)
+                r->closed = true;
+        return !r->closed;
+}
+
+/* A client sends nothing after its request, so a readable socket means that the client has closed it. */
+bool request_is_cancelled(struct mirror_request *r)
+{
+        struct pollfd p = {.fd = r->fd, .events = POLLIN};
+
+        r->closed |= r->wire ? wire_wait(r->wire, 0) : poll(&p, 1, 0) > 0;
+        return r->closed;
+}
+
+bool request_open_tree(struct mirror_request *r, struct tree *ret_tree)
+{
+        char why[TREE_WHY];
+
+        if (!r->node.tree_is_open)
+                return request_fail(r, "%s is not available on this node; see 'haven status'",
+                                    r->settings->path);
+        return tree_open(r->settings->path, ret_tree, why) == 0 || request_fail(r, "%s", why);
+}
+
+/* --- Calling another node --- */
+
+static int connect_to(const struct mirror *m, const char *address)
+{
+        struct timeval limit = {.tv_sec = CONNECT_MS / 1000};
+        struct sockaddr_storage to;
+        struct ip ip;
+
+        if (ip_parse(address, &ip) < 0)
+                return -EDESTADDRREQ;
+        socklen_t size = ip_to_sockaddr(&ip, m->port, &to);
+        int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd == -1)
+                return -errno;
+        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+        if (vrf_bind(fd, vrf_toward(&ip, &m->own)) == 0 && connect(fd, (struct sockaddr *)&to, size) == 0)
+                return fd;
+        int error = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
+        close(fd);
+        return error;
+}
+
+struct wire *request_call_open(const struct mirror *m, const char *address, const json_t *arguments,
+                               char why[static REQUEST_ERROR])
+{
+        int fd = connect_to(m, address);
+
+        if (fd < 0) {
+                text_format(
+                        why, REQUEST_ERROR,
+                        "cannot connect to haven-mirror at %s, TCP port %u: %s; check that havend is running on that node",
+                        address, m->port, strerror(-fd));
+                return NULL;
+        }
+        struct wire *call = wire_call(fd, m->secret, m->id ^ ID_MASK);
+        if (call && send_json(call, -1, arguments) == 0)
+                return call;
+        wire_close(call);
+        text_format(
+                why, REQUEST_ERROR,
+                "haven-mirror at %s does not accept the request; check that it is not hung, and that both nodes have the same cluster key and the same release of haven",
+                address);
+        return NULL;
+}
+
+json_t *request_call_next(struct wire *call, struct mirror_request *origin, char why[static REQUEST_ERROR])
+{
+        bool cancelled = false;
+
+        while (!cancelled && !wire_wait(call, POLL_MS))
+                cancelled = origin && request_is_cancelled(origin);
+        json_t *message = cancelled ? NULL : receive_json(call),
+               *row = json_incref(json_object_get(message, "row"));
+        const char *error = json_string_value(json_object_get(message, "error"));
+
+        if (!row && !json_is_true(json_object_get(message, "end")))
+                error = "the connection to the other node was lost; run the command again";
+        text_copy(why, REQUEST_ERROR, error ? error : "");
+        json_decref(message);
+        return row;
+}
+
+/* --- Serving requests --- */
+
+static void forward(struct mirror_request *r, const char *address, json_t *arguments)
+{
+        json_object_del(arguments, "address");
+        json_object_del(arguments, "primary");
+        struct wire *call = request_call_open(r->m, address, arguments, r->error);
+
+        for (json_t *row; call && (row = request_call_next(call, r, r->error)) && request_reply(r, row);)
+                ;
+        wire_close(call);
+}
+
+/* Sets `address` to that of the node that must run the request, or to "" for this node. Returns false if the
+ * request has failed. */
+static bool find_target(struct mirror_request *r, char address[static IP_TEXT])
+{
+        const char *named = json_string_value(json_object_get(r->arguments, "address"));
+        bool primary = json_is_true(json_object_get(r->arguments, "primary"));
+
+        address[0] = '\0';
+        if (r->wire || (primary && r->node.role == MIRROR_LEAD))
+                return true;
+        if (primary && !r->node.want.owner[0])
+                return request_fail(r, "no node is the primary; see 'haven status'");
+        if (primary || (named && strcmp(named, r->settings->address) != 0))
+                text_copy(address, IP_TEXT, primary ? r->node.want.owner : named);
+        return true;
+}
+
+static bool read_path(struct mirror_request *r)
+{
+        char dir[ITEM_PATH];
+
+        if (!json_object_get(r->arguments, "path"))
+                return true;
+        if (!request_get_name(r->arguments, "path", r->path, sizeof(r->path)))
+                return request_fail(
+                        r, "the path is not valid: it is too long, or is not inside the mirrored directory");
+        const char *name = item_split(r->path, dir);
+        return !r->path[0] || item_place_is_good(dir, name) ||
+               request_fail(r,
+                            "the path is not valid: it is too long, or is not inside the mirrored directory");
+}
+
+static void run(struct mirror_request *r, json_t *arguments)
+{
+        const char *name = json_string_value(json_object_get(arguments, "operation"));
+        request_operation_fn *operation = name ? request_find_operation(name) : NULL;
+        char address[IP_TEXT];
+
+        r->m = server.m;
+        r->settings = server.settings;
+        r->arguments = arguments;
+        request_get_node(&r->node);
+        if (!read_path(r) || !find_target(r, address))
+                return;
+        if (address[0])
+                forward(r, address, arguments);
+        else if (operation)
+                operation(r);
+        else
+                request_fail(
+                        r,
+                        "the release of haven on that node does not support this operation; upgrade that node");
+}
+
+static void finish(const struct mirror_request *r)
+{
+        json_t *end = json_pack("{s:b, s:s*}", "end", true, "error", r->error[0] ? r->error : NULL);
+
+        (void)send_json(r->wire, r->fd, end);
+        json_decref(end);
+}
+
+static void serve_node(void *user, int fd)
+{
+        struct wire_secret secret;
+        size_t which;
+
+        memcpy(secret.bytes, server.m->secret, sizeof(secret.bytes));
+        struct mirror_request r = {.fd = -1, .wire = wire_answer(fd, &secret, 1, &which)};
+        explicit_bzero(&secret, sizeof(secret));
+        json_t *arguments = r.wire ? receive_json(r.wire) : NULL;
+        if (arguments) {
+                run(&r, arguments);
+                finish(&r);
+        }
+        json_decref(arguments);
+        wire_close(r.wire);
+}
+
+static void *serve_client(void *user)
+{
+        struct mirror_request *r = user;
+        struct timeval limit = {.tv_sec = WIRE_PATIENCE};
+        char text[REQUEST_MESSAGE];
+
+        setsockopt(r->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+        ssize_t n = recv(r->fd, text, sizeof(text), 0);
+        json_t *arguments = n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL;
+        if (arguments) {
+                run(r, arguments);
+                finish(r);
+        }
+        json_decref(arguments);
+        close(r->fd);
+        free(r);
+        server.clients--;
+        return NULL;
+}
+
+static bool start_thread(void *(*function)(void *), void *user)
+{
+        pthread_t thread;
+
+        return pthread_create(&thread, NULL, function, user) == 0 && pthread_detach(thread) == 0;
+}
+
+static void admit(int fd)
+{
+        bool allowed = request_peer_is_trusted(fd) && server.clients < CLIENTS_MAX;
+        struct mirror_request *r = allowed ? calloc(1, sizeof(*r)) : NULL;
+
+        if (r) {
+                r->fd = fd;
+                server.clients++;
+                if (start_thread(serve_client, r))
+                        return;
+                server.clients--;
+        }
+        free(r);
+        close(fd);
+}
+
+/* Accepts local clients, and recreates the socket file if it was deleted. */
+static void *accept_clients(void *user)
+{
+        const struct mirror_settings *s = server.settings;
+        struct pollfd p = {.fd = -1, .events = POLLIN};
+        char path[PATH_MAX];
+        bool warned = false;
+
+        request_socket_path(s->run_dir, s->path, path);
+        for (;;) {
+                if (p.fd < 0 || access(path, F_OK) == -1) {
+                        if (p.fd >= 0)
+                                close(p.fd);
+                        p.fd = request_socket_listen(s->run_dir, s->path);
+                        if (p.fd < 0 && !warned)
+                                log_warning(
+                                        "%s: 'haven mirror' is unavailable on this node until haven can create the socket %s: %s",
+                                        s->path, path, strerror(-p.fd));
+                        warned = p.fd < 0;
+                }
+                if (poll(&p, 1, SOCKET_CHECK_MS) <= 0)
+                        continue;
+                int client = accept4(p.fd, NULL, NULL, SOCK_CLOEXEC);
+                if (client == -1)
+                        usleep(RETRY_US);
+                else
+                        admit(client);
+        }
+        return NULL;
+}
+
+void request_listen(struct mirror *m, const struct mirror_settings *settings)
+{
+        bool is_node = m->node_count == 0;
+        int error = 0;
+
+        server.m = m;
+        server.settings = settings;
+        if (settings->run_dir[0] && !start_thread(accept_clients, NULL))
+                log_warning(
+                        "%s: 'haven mirror' is unavailable: cannot start a thread; replication is not affected; check the free memory and the task limit, and restart havend",
+                        settings->path);
+        if (!is_node || !settings->address[0])
+                return;
+        for (int i = 0;
+             i < 10 && (error = door_open(NULL, m->port, m->id ^ ID_MASK, serve_node, NULL)) == -EADDRINUSE;
+             i++)
+                usleep(RETRY_US);
+        if (error)
+                log_warning(
+                        "%s: cannot accept 'haven mirror' requests from other nodes: %s; replication is not affected; restart havend on this node to try again",
+                        settings->path, strerror(-error));
+}

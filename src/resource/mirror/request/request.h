@@ -1,0 +1,59 @@
+/* Serves the requests of `haven mirror`, and passes requests between the nodes (format.h).
+ *
+ * Each request runs in its own thread and may block. A handler must not use the tree, the manifest connection
+ * or the hash in `struct mirror`, which belong to the role's thread; it can open its own. Requests between
+ * nodes use the mirror's port and key with a separate mirror ID, so a release that supports no requests just
+ * closes the connection. */
+#pragma once
+
+#include "resource/mirror/mirror.h"
+#include "resource/mirror/request/format.h"
+
+/* The state of this node when the request arrived. */
+struct request_node {
+        enum mirror_goal role;
+        bool tree_is_open; /* the directory is the one that was mirrored (M1) */
+        struct mirror_want want;
+};
+
+struct mirror_request {
+        struct mirror *m;
+        const struct mirror_settings *settings;
+        struct request_node node;
+        const json_t *arguments;
+        /* the argument "path", relative to the mirrored directory; "" for the whole tree */
+        char path[ITEM_PATH];
+        char error[REQUEST_ERROR];
+
+        int fd;            /* socket of a local client, or -1 */
+        struct wire *wire; /* connection from another node, or NULL */
+        bool closed;
+};
+
+typedef void request_operation_fn(struct mirror_request *r);
+/* Returns the handler for an operation, or NULL if there is none (operations.c). */
+request_operation_fn *request_find_operation(const char *name);
+
+/* Starts the threads that accept requests until the process exits. Both arguments must remain valid. */
+void request_listen(struct mirror *m, const struct mirror_settings *settings);
+void request_set_node(const struct request_node *node);
+void request_get_node(struct request_node *ret_node);
+
+/* Sends one row of the reply, and steals the reference to `row`. Returns false if the client has
+ * disconnected. */
+bool request_reply(struct mirror_request *r, json_t *row);
+/* Sets the error that is sent when the handler returns. Always returns false. */
+bool request_fail(struct mirror_request *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns true if the client has disconnected. A long operation should check this and stop. */
+bool request_is_cancelled(struct mirror_request *r);
+/* Opens the mirrored directory for this request; the caller must close it. Returns false after calling
+ * request_fail(). */
+bool request_open_tree(struct mirror_request *r, struct tree *ret_tree);
+
+/* Sends `arguments` to the haven-mirror at `address`. The caller ends the call with wire_close(). On failure,
+ * returns NULL with the reason in `why`. */
+struct wire *request_call_open(const struct mirror *m, const char *address, const json_t *arguments,
+                               char why[static REQUEST_ERROR]);
+/* Returns the next row, which the caller must release. Returns NULL at the end of the reply; `why` is then ""
+ * if the operation has succeeded. The wait ends early if `origin`, which may be NULL, is cancelled. */
+json_t *request_call_next(struct wire *call, struct mirror_request *origin, char why[static REQUEST_ERROR]);

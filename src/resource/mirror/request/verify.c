@@ -1,0 +1,205 @@
+/* Runs `haven mirror verify` on one node: compares the entries with the primary's, checks the contents, and
+ * optionally repairs them. */
+#include "resource/mirror/request/verify.h"
+
+#include "base/text.h"
+#include "resource/mirror/integrity/repair.h"
+#include "resource/mirror/integrity/scrub.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define PROGRESS_EVERY 1000 /* ms between progress rows */
+/* ms without a connection after which a replica is verified without a comparison */
+#define DISCONNECTED 10000
+#define POLL_US      50000
+
+struct verification {
+        struct mirror_request *request;
+        struct checker checker;
+        int64_t reported_ms;
+        uint64_t files, bytes, skipped;
+        uint64_t unlisted; /* mismatches that did not fit into the list of damaged files */
+        json_t *found;     /* a row for each mismatch, with the member "inode" */
+};
+
+static bool reply(const struct verification *v, const char *type, json_t *row)
+{
+        json_object_set_new(row, "type", json_string(type));
+        json_object_set_new(row, "node", json_string(v->request->settings->node));
+        return request_reply(v->request, row);
+}
+
+static bool report_progress(void *user, uint64_t bytes)
+{
+        struct verification *v = user;
+        struct request_node node;
+
+        if (mirror_now_ms() < v->reported_ms + PROGRESS_EVERY)
+                return true;
+        v->reported_ms = mirror_now_ms();
+        request_get_node(&node);
+        if (node.role != v->request->node.role || !tree_is_there(&v->checker.tree))
+                return request_fail(
+                        v->request,
+                        "the verification was interrupted, because the node's role (primary or replica) changed or the mirrored directory became unavailable; run the command again");
+        return reply(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
+}
+
+/* Waits for a full scan and comparison. Returns false if this replica's entries could not be compared with
+ * the primary's. */
+static bool compare_entries(struct verification *v, uint64_t *ret_missing)
+{
+        uint64_t ticket = repair_request_comparison();
+        int64_t deadline = mirror_now_ms() + DISCONNECTED;
+
+        while (!repair_has_compared(ticket, ret_missing)) {
+                if (atomic_load(&v->request->m->connected) || v->request->node.role == MIRROR_LEAD)
+                        deadline = mirror_now_ms() + DISCONNECTED;
+                if (mirror_now_ms() > deadline || !checker_continues(&v->checker, 0))
+                        return false;
+                usleep(POLL_US);
+        }
+        return true;
+}
+
+/* Verifies one file, and releases the row. */
+static void check_row(struct verification *v, const char *dir, struct row *r)
+{
+        struct damage d, listed;
+        enum checker_result result = checker_check(&v->checker, dir, r, &d);
+
+        v->skipped += result == CHECKER_SKIPPED;
+        v->files += result != CHECKER_SKIPPED;
+        v->bytes += result != CHECKER_SKIPPED ? r->is.size : 0;
+        row_done(r);
+        if (result != CHECKER_MISMATCH)
+                return;
+        if (!damage_get(d.inode, &listed)) {
+                v->unlisted++;
+                return;
+        }
+        char reason[2 * DAMAGE_REASON];
+        d.failure[0] = '\0';
+        damage_describe(&d, reason, sizeof(reason));
+        json_t *row = json_pack("{s:I, s:s, s:s}", "inode", (json_int_t)d.inode, "state",
+                                damage_kind_name(d.kind), "reason", reason);
+        json_array_append_new(v->found, request_set_name(row, "path", d.path));
+}
+
+/* Verifies the file `path` or all files below it. The directories below a path share it as a prefix, and are
+ * therefore adjacent in the manifest. */
+static int check_files(struct verification *v, const char *path)
+{
+        struct checker_cursor at;
+        struct row r;
+        int found = checker_find(&v->checker, path, &at, &r);
+
+        if (found > 0)
+                check_row(v, at.dir, &r);
+        if (found != 0)
+                return found < 0 ? found : 0;
+        memcpy(at.dir, path, strlen(path) + 1);
+        at.name[0] = '\0';
+        while (!v->checker.stopped && (found = checker_next(&v->checker, &at, &r)) > 0) {
+                if (request_path_is_below(at.dir, path))
+                        check_row(v, at.dir, &r);
+                else
+                        row_done(&r);
+                if (strncmp(at.dir, path, strlen(path)) != 0)
+                        break;
+        }
+        return found < 0 ? found : 0;
+}
+
+static void report_files(struct verification *v, json_t *summary)
+{
+        char reason[2 * DAMAGE_REASON];
+        json_int_t repaired = 0;
+        struct damage d;
+
+        for (size_t i = 0; i < json_array_size(v->found); i++) {
+                json_t *row = json_incref(json_array_get(v->found, i));
+                bool remains = damage_get((uint64_t)json_integer_value(json_object_get(row, "inode")), &d);
+
+                if (remains) {
+                        damage_describe(&d, reason, sizeof(reason));
+                        json_object_set_new(row, "reason", json_string(reason));
+                }
+                repaired += !remains;
+                json_object_del(row, "inode");
+                json_object_set_new(row, "repaired", json_boolean(!remains));
+                (void)reply(v, "file", row);
+        }
+        json_object_set_new(summary, "mismatches",
+                            json_integer((json_int_t)json_array_size(v->found) + (json_int_t)v->unlisted));
+        json_object_set_new(summary, "repaired", json_integer(repaired));
+}
+
+static bool is_known_path(struct checker *c, const char *path)
+{
+        char dir[ITEM_PATH];
+        struct row r;
+
+        manifest_begin(c->manifest);
+        bool listed = manifest_get(c->manifest, dir, item_split(path, dir), &r);
+        bool known = listed && r.is.kind != ITEM_GONE && r.is.kind != ITEM_LEFT;
+        if (listed)
+                row_done(&r);
+        return manifest_commit(c->manifest) < 0 || known || !path[0];
+}
+
+static void verify(struct verification *v)
+{
+        struct mirror_request *r = v->request;
+        uint64_t missing = 0;
+
+        manifest_check(v->checker.manifest);
+        if (manifest_is_damaged()) {
+                request_fail(
+                        r,
+                        "the manifest (file index) is damaged and is being rebuilt; run the command again");
+                return;
+        }
+        bool compared = compare_entries(v, &missing);
+        if (!is_known_path(&v->checker, r->path)) {
+                request_fail(
+                        r,
+                        "the path does not exist or is not replicated; 'haven mirror list' shows the skipped paths");
+                return;
+        }
+        int error = check_files(v, r->path);
+        if (error) {
+                request_fail(r, "cannot read the manifest (file index): %s", strerror(-error));
+                return;
+        }
+        if (json_is_true(json_object_get(r->arguments, "repair")))
+                repair_files(&v->checker, r->path, true);
+        if (v->checker.stopped)
+                return;
+        json_t *summary =
+                json_pack("{s:b, s:I, s:I, s:I, s:b, s:I, s:I}", "primary", r->node.role == MIRROR_LEAD,
+                          "files", (json_int_t)v->files, "bytes", (json_int_t)v->bytes, "skipped",
+                          (json_int_t)v->skipped, "compared", compared, "missing",
+                          (json_int_t)(compared ? missing : 0), "last_scrub", (json_int_t)scrub_last_ended());
+        report_files(v, summary);
+        damage_report();
+        (void)reply(v, "summary", summary);
+}
+
+void verify_serve(struct mirror_request *r)
+{
+        struct verification v = {.request = r,
+                                 .checker = {.m = r->m, .progress = report_progress, .user = &v}};
+        char why[TREE_WHY] = "the mirrored directory is not available on this node; see 'haven status'";
+
+        if (!r->node.tree_is_open || !checker_open(&v.checker, r->settings->path, why)) {
+                request_fail(r, "%s", why);
+                return;
+        }
+        v.found = json_array();
+        if (checker_continues(&v.checker, 0))
+                verify(&v);
+        json_decref(v.found);
+        checker_close(&v.checker);
+}

@@ -1,0 +1,27 @@
+/* Decides which paths a node excludes from replication (setting `exclude`).
+ *
+ * An excluded path has no entry in the manifest, so it is never published, replaced or deleted (M29). A
+ * replica applies both its own patterns and those of the primary, because the two differ while a new
+ * configuration is being installed. */
+#pragma once
+
+#include "config/resource/mirror.h"
+#include "resource/mirror/manifest/manifest.h"
+#include "resource/mirror/fs/tree.h"
+
+struct exclude {
+        char own[MIRROR_EXCLUDE_BYTES];
+        char primary[MIRROR_EXCLUDE_BYTES];
+};
+
+/* Returns true if the path or one of its ancestors is excluded. `e` may be NULL. */
+bool exclude_has(const struct exclude *e, const char *dir, const char *name, bool is_directory);
+/* Returns true if the directory contains an excluded path at any depth, or cannot be read. */
+bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir);
+
+/* Puts the patterns into effect and removes the excluded paths from the manifest. If `primary` is NULL, the
+ * primary's last known patterns are used. Must be called outside of a transaction. Returns 1 if the patterns
+ * have changed and the tree must be scanned, 0 if not, or a negative errno. */
+int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const char *primary);
+/* Reads the primary's patterns as they were last applied. */
+void exclude_read_primary(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);

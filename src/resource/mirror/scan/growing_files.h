@@ -1,0 +1,12 @@
+/* Lets the primary hash a large file that has grown by reading it once, or by reading only its new part
+ * (M25). Only the scanning thread may call these functions. */
+#pragma once
+
+#include "resource/mirror/scan/scan.h"
+
+/* Computes the hash of the first `st->st_size` bytes. Returns false if the file is small, has changed in
+ * other ways than by appending, or cannot be read. */
+bool growth_read(struct look *l, int file, const char *dir, const char *name, const struct stat *st,
+                 uint8_t ret_hash[static MIRROR_HASH]);
+/* Stops watching all files. */
+void growth_forget(void);

@@ -1,0 +1,9 @@
+/* Recognizes a database directory that has just been created. Some of its files were published before a scan
+ * could identify the directory as a database. */
+#pragma once
+
+#include "resource/mirror/scan/scan.h"
+
+/* Returns true if the manifest has files below `dir`, and all of them were created within the last `l->young`
+ * ns. */
+bool young_is(struct look *l, const char *dir);

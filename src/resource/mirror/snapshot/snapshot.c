@@ -1,0 +1,321 @@
+/* Keeps the primary's table of snapshots, and pins snapshots while a replica fetches them (M23). */
+#include "resource/mirror/snapshot/snapshot.h"
+
+#include "base/text.h"
+#include "resource/mirror/mirror.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define MISSED_SLOTS 8192
+#define DESCRIPTORS  65536
+
+struct snapshots {
+        pthread_mutex_t lock; /* protects everything that the connection threads read or write */
+        size_t count;
+        struct snapshot_file *bucket[SNAPSHOT_BUCKETS];
+        struct missed {
+                uint32_t id;
+                int64_t at_ms;
+        } missed[MISSED_SLOTS];
+        int64_t slowest_ms;
+        char slowest[ITEM_PATH];
+};
+
+struct snapshot_pin {
+        struct snapshot_pin *next;
+        struct snapshot *snapshot;
+        bool sent;
+        char path[];
+};
+
+static uint32_t id_of(const char *path)
+{
+        uint32_t id = text_id(path);
+
+        return id ? id : 1;
+}
+
+struct snapshot *snapshot_new(int fd)
+{
+        struct snapshot *snapshot = calloc(1, sizeof(*snapshot));
+
+        if (!snapshot) {
+                close(fd);
+                return NULL;
+        }
+        snapshot->fd = fd;
+        snapshot->references = 1;
+        return snapshot;
+}
+
+void snapshot_release(struct snapshot *snapshot)
+{
+        if (!snapshot || atomic_fetch_sub(&snapshot->references, 1) > 1)
+                return;
+        close(snapshot->fd);
+        free(snapshot);
+}
+
+/* --- The table --- */
+
+struct snapshots *snapshots_new(void)
+{
+        struct snapshots *s = calloc(1, sizeof(*s));
+
+        if (s)
+                pthread_mutex_init(&s->lock, NULL);
+        return s;
+}
+
+void snapshots_clear(struct snapshots *s)
+{
+        for (size_t i = 0; i < SNAPSHOT_BUCKETS; i++)
+                while (s->bucket[i])
+                        snapshots_remove(s, s->bucket[i]);
+}
+
+void snapshots_free(struct snapshots *s)
+{
+        if (!s)
+                return;
+        snapshots_clear(s);
+        pthread_mutex_destroy(&s->lock);
+        free(s);
+}
+
+/* Returns the link that points to the entry, or the NULL link at the end of its bucket. */
+static struct snapshot_file **find_link(struct snapshots *s, const char *path)
+{
+        struct snapshot_file **at = &s->bucket[id_of(path) % SNAPSHOT_BUCKETS];
+
+        while (*at && strcmp((*at)->path, path) != 0)
+                at = &(*at)->next;
+        return at;
+}
+
+struct snapshot_file *snapshots_find(struct snapshots *s, const char *path)
+{
+        return s->count > 0 ? *find_link(s, path) : NULL;
+}
+
+struct snapshot_file *snapshots_add(struct snapshots *s, const char *path)
+{
+        struct snapshot_file **at = find_link(s, path);
+        size_t size = strlen(path) + 1;
+        struct snapshot_file *f = *at;
+
+        if (f)
+                return f;
+        f = calloc(1, sizeof(*f) + size);
+        if (!f)
+                return NULL;
+        memcpy(f->path, path, size);
+        pthread_mutex_lock(&s->lock);
+        *at = f;
+        s->count++;
+        pthread_mutex_unlock(&s->lock);
+        return f;
+}
+
+void snapshots_remove(struct snapshots *s, struct snapshot_file *f)
+{
+        pthread_mutex_lock(&s->lock);
+        *find_link(s, f->path) = f->next;
+        s->count--;
+        pthread_mutex_unlock(&s->lock);
+        snapshot_release(f->current);
+        snapshot_release(f->spare);
+        free(f);
+}
+
+void snapshots_set(struct snapshots *s, struct snapshot_file *f, struct snapshot *snapshot)
+{
+        struct snapshot *previous = f->current;
+
+        pthread_mutex_lock(&s->lock);
+        f->stuck = !snapshot;
+        f->current = snapshot ? snapshot : previous;
+        pthread_mutex_unlock(&s->lock);
+        if (!snapshot)
+                return;
+        snapshot_release(f->spare);
+        f->spare = previous && previous->updatable ? previous : NULL;
+        if (!f->spare)
+                snapshot_release(previous);
+}
+
+struct snapshot *snapshots_take_spare(struct snapshot_file *f)
+{
+        struct snapshot *spare = f->spare;
+
+        f->spare = NULL;
+        if (spare && spare->updatable && spare->references == 1)
+                return spare;
+        snapshot_release(spare);
+        return NULL;
+}
+
+void snapshots_each(struct snapshots *s, void (*visit)(void *user, struct snapshot_file *f), void *user)
+{
+        for (size_t i = 0; s->count > 0 && i < SNAPSHOT_BUCKETS; i++)
+                for (struct snapshot_file *f = s->bucket[i], *next; f; f = next) {
+                        next = f->next;
+                        visit(user, f);
+                }
+}
+
+void snapshots_raise_limit(void)
+{
+        struct rlimit files;
+
+        if (getrlimit(RLIMIT_NOFILE, &files) == -1 || files.rlim_cur >= DESCRIPTORS)
+                return;
+        files.rlim_cur = files.rlim_max < DESCRIPTORS ? files.rlim_max : DESCRIPTORS;
+        (void)setrlimit(RLIMIT_NOFILE, &files);
+}
+
+/* An entry has at most two descriptors, and snapshots may use half of the process's limit. The table is
+ * therefore full at a quarter of the limit. */
+bool snapshots_are_full(const struct snapshots *s)
+{
+        struct rlimit files;
+
+        return getrlimit(RLIMIT_NOFILE, &files) == 0 && s->count > files.rlim_cur / 4;
+}
+
+int64_t snapshots_missed_ago(struct snapshots *s, const char *path)
+{
+        uint32_t id = id_of(path);
+
+        pthread_mutex_lock(&s->lock);
+        struct missed missed = s->missed[id % MISSED_SLOTS];
+        pthread_mutex_unlock(&s->lock);
+        return missed.id == id ? mirror_now_ms() - missed.at_ms : INT64_MAX;
+}
+
+void snapshots_forget_miss(struct snapshots *s, const char *path)
+{
+        uint32_t id = id_of(path);
+
+        pthread_mutex_lock(&s->lock);
+        if (s->missed[id % MISSED_SLOTS].id == id)
+                s->missed[id % MISSED_SLOTS].id = 0;
+        pthread_mutex_unlock(&s->lock);
+}
+
+int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH])
+{
+        pthread_mutex_lock(&s->lock);
+        int64_t ms = s->slowest_ms;
+        text_copy(ret_path, ITEM_PATH, s->slowest);
+        s->slowest_ms = 0;
+        pthread_mutex_unlock(&s->lock);
+        return ms;
+}
+
+/* --- One connection --- */
+
+static void note_sent(struct snapshots *s, const struct snapshot_pin *pin)
+{
+        int64_t took = mirror_now_ms() - pin->snapshot->since_ms;
+
+        pthread_mutex_lock(&s->lock);
+        /* A file that has not changed since the snapshot causes no lag, however late a replica fetched it. */
+        const struct snapshot_file *f = snapshots_find(s, pin->path);
+        if (f && f->current != pin->snapshot && took > s->slowest_ms) {
+                s->slowest_ms = took;
+                text_copy(s->slowest, sizeof(s->slowest), pin->path);
+        }
+        pthread_mutex_unlock(&s->lock);
+}
+
+void snapshot_reader_turn(struct snapshot_reader *r, bool complete)
+{
+        for (size_t i = 0; i < SNAPSHOT_BUCKETS; i++)
+                while (r->pin[i]) {
+                        struct snapshot_pin *pin = r->pin[i];
+                        r->pin[i] = pin->next;
+                        if (pin->sent && complete)
+                                note_sent(r->snapshots, pin);
+                        snapshot_release(pin->snapshot);
+                        free(pin);
+                }
+        for (size_t i = 0; i < SNAPSHOT_REQUESTS; i++) {
+                r->failed[i] = complete ? 0 : r->requested[i] ? r->requested[i] : r->failed[i];
+                r->requested[i] = 0;
+        }
+}
+
+/* Pins the file's current snapshot for this batch. If `hash` is not NULL, the snapshot must have that
+ * hash. */
+static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path, const uint8_t *hash,
+                                    bool *ret_stuck)
+{
+        struct snapshots *s = r->snapshots;
+        struct snapshot_pin *pin = NULL, **bucket = &r->pin[id_of(path) % SNAPSHOT_BUCKETS];
+        size_t size = strlen(path) + 1;
+
+        pthread_mutex_lock(&s->lock);
+        const struct snapshot_file *f = snapshots_find(s, path);
+        *ret_stuck = f && f->stuck;
+        if (f && f->current && (!hash || memcmp(hash, f->current->hash, MIRROR_HASH) == 0))
+                pin = calloc(1, sizeof(*pin) + size);
+        if (pin) {
+                pin->snapshot = f->current;
+                atomic_fetch_add(&pin->snapshot->references, 1);
+                memcpy(pin->path, path, size);
+                pin->next = *bucket;
+                *bucket = pin;
+        }
+        pthread_mutex_unlock(&s->lock);
+        return pin;
+}
+
+/* This function also detects failed transfers, which a replica does not report by name. A transfer counts as
+ * failed if the replica requested the file in a batch that it could not complete, and the file is now
+ * announced again. */
+void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
+                              const uint8_t hash[static MIRROR_HASH])
+{
+        struct snapshots *s = r->snapshots;
+        char path[ITEM_PATH];
+        bool stuck;
+
+        if (!item_path(dir, name, path))
+                return;
+        uint32_t id = id_of(path);
+        if (r->failed[id % SNAPSHOT_REQUESTS] == id) {
+                r->failed[id % SNAPSHOT_REQUESTS] = 0;
+                pthread_mutex_lock(&s->lock);
+                s->missed[id % MISSED_SLOTS] = (struct missed){.id = id, .at_ms = mirror_now_ms()};
+                pthread_mutex_unlock(&s->lock);
+        }
+        (void)add_pin(r, path, hash, &stuck);
+}
+
+int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name)
+{
+        char path[ITEM_PATH];
+        bool stuck = false;
+
+        if (!item_path(dir, name, path))
+                return -ENOENT;
+        uint32_t id = id_of(path);
+        struct snapshot_pin *pin = r->pin[id % SNAPSHOT_BUCKETS];
+        r->requested[id % SNAPSHOT_REQUESTS] = id;
+        while (pin && strcmp(pin->path, path) != 0)
+                pin = pin->next;
+        if (!pin)
+                pin = add_pin(r, path, NULL, &stuck);
+        if (!pin)
+                return stuck ? -ESTALE : -ENOENT;
+        pin->sent = true;
+        int fd = fcntl(pin->snapshot->fd, F_DUPFD_CLOEXEC, 0);
+        return fd == -1 ? -ESTALE : fd;
+}

@@ -1,0 +1,128 @@
+/* Snapshots are private copies of files that change faster than they can be sent, and of SQLite databases
+ * that have a journal or WAL (M23, M24).
+ *
+ * The primary publishes the hash of the snapshot, and sends the snapshot instead of the file. Replicas notice
+ * no difference. A snapshot is an unnamed open file in the work area, so it disappears with the process.
+ *
+ * snapshot.c has the table that the scanning thread shares with the connections, copy.c makes a
+ * consistent copy, and scan.c decides which files need one. */
+#pragma once
+
+#include "resource/mirror/snapshot/sqlitedb.h"
+#include "resource/mirror/fs/tree.h"
+
+#include <stdatomic.h>
+
+#define SNAPSHOT_BUCKETS  256
+#define SNAPSHOT_REQUESTS 1024
+
+struct snapshots;
+
+struct snapshot {
+        int fd;
+        /* true for an ordinary copy, which can be updated for the next snapshot; false for a reflink or the
+         * mirrored file itself */
+        bool updatable;
+        uint8_t hash[MIRROR_HASH];
+        uint64_t size;
+        /* the oldest change that is new in this snapshot was made after this time (mirror_now_ms()) */
+        int64_t since_ms;
+        _Atomic unsigned references;
+};
+
+/* Identifies a state of a file and of its SQLite log. */
+struct snapshot_source {
+        uint64_t inode, size, log_inode, log_size;
+        int64_t ctime, log_ctime;
+};
+
+/* The table's entry for one file. Only the scanning thread modifies entries, and it changes `current` and
+ * `stuck` only through snapshots_set(). */
+struct snapshot_file {
+        struct snapshot_file *next;
+        struct snapshot *current; /* the published snapshot; may be NULL */
+        struct snapshot *spare;   /* the previous snapshot, which the next copy updates; may be NULL */
+        struct snapshot_source source;
+        /* no write was in progress during the copy, so the snapshot is current as long as `source` is
+         * unchanged */
+        bool settled;
+        bool stuck; /* the last attempt to read the file has failed */
+        bool is_sqlite;
+        /* result of the last copy attempt; -EAGAIN if the file changed too often, -ENODATA if it is
+         * truncated */
+        int error;
+        int64_t used_ms; /* the time of that attempt */
+        char path[];
+};
+
+/* Returns an empty table, or NULL if out of memory. */
+struct snapshots *snapshots_new(void);
+void snapshots_free(struct snapshots *s);
+void snapshots_clear(struct snapshots *s);
+
+/* Creates a snapshot with one reference. Takes ownership of `fd`, even when it returns NULL for lack of
+ * memory. */
+struct snapshot *snapshot_new(int fd);
+void snapshot_release(struct snapshot *snapshot);
+
+struct snapshot_file *snapshots_find(struct snapshots *s, const char *path);
+/* Finds or adds the entry. Returns NULL if out of memory. */
+struct snapshot_file *snapshots_add(struct snapshots *s, const char *path);
+void snapshots_remove(struct snapshots *s, struct snapshot_file *f);
+/* Makes `snapshot` current, and takes over the caller's reference. NULL keeps the current snapshot and marks
+ * the file as stuck. */
+void snapshots_set(struct snapshots *s, struct snapshot_file *f, struct snapshot *snapshot);
+/* Removes the spare snapshot from the entry. Returns the snapshot if it may be updated, and otherwise
+ * NULL. */
+struct snapshot *snapshots_take_spare(struct snapshot_file *f);
+/* Calls `visit` for each entry. `visit` may remove the entry that it is given. */
+void snapshots_each(struct snapshots *s, void (*visit)(void *user, struct snapshot_file *f), void *user);
+/* Raises the process's limit of open files, because each snapshot needs a descriptor. */
+void snapshots_raise_limit(void);
+/* Returns true if the table has used up its share of descriptors. */
+bool snapshots_are_full(const struct snapshots *s);
+/* Returns the ms since a replica last failed to fetch the file because it had changed again, or INT64_MAX if
+ * that never happened. */
+int64_t snapshots_missed_ago(struct snapshots *s, const char *path);
+void snapshots_forget_miss(struct snapshots *s, const char *path);
+/* Returns the longest time in ms that a change took to reach a replica through a snapshot since the last
+ * call, or 0. `ret_path` receives that file's path. */
+int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH]);
+
+/* The snapshots that one connection has pinned. A replica fetches a file in several requests, which must all
+ * be answered from the same snapshot. */
+struct snapshot_reader {
+        struct snapshots *snapshots;
+        struct snapshot_pin *pin[SNAPSHOT_BUCKETS];
+        /* IDs of the paths that the replica has requested in this batch */
+        uint32_t requested[SNAPSHOT_REQUESTS];
+        uint32_t failed[SNAPSHOT_REQUESTS]; /* IDs of the paths requested in earlier, incomplete batches */
+};
+
+/* Releases the pinned snapshots after the replica has ended a batch. `complete` means that it has received
+ * every file. Must also be called when the connection ends. */
+void snapshot_reader_turn(struct snapshot_reader *r, bool complete);
+/* Called when the file is announced to the replica with this hash. If the current snapshot has that hash, it
+ * is pinned, so that the replica can fetch it until its batch ends. */
+void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
+                              const uint8_t hash[static MIRROR_HASH]);
+/* Returns a new descriptor of the file's snapshot. Returns -ENOENT if the file has no snapshot and is to be
+ * sent directly. Returns -ESTALE if nothing should be sent, normally because the file changes too fast and no
+ * snapshot could be made. */
+int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name);
+
+/* --- copy.c --- */
+
+struct snapshot_job {
+        const struct tree *tree;
+        int dir, fd; /* the file is `name` in `dir`, and open as `fd` */
+        const char *name;
+        bool is_sqlite;
+        const atomic_bool *stop; /* may be NULL */
+};
+
+/* Copies the file consistently into the snapshot `*copy`. On entry, `*copy` is an earlier snapshot to update,
+ * or NULL to create one; a snapshot may be created even if the call fails. `*ret_state` describes the file
+ * before the copy, and holds no open descriptor. Returns 0, -EAGAIN if the file changes too often, or another
+ * negative errno. */
+int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state);

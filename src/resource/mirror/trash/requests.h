@@ -1,0 +1,30 @@
+/* The request handlers (request/request.h) that list, fetch and restore the deleted files that the nodes keep
+ * (trash.h). */
+#pragma once
+
+#include "resource/mirror/request/request.h"
+
+/* The message types in the reply to `fetch-deleted`. Each entry is sent as one ITEM, any number of BYTES and
+ * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, SAY_OWNER messages for
+ * the entry's IDs precede each ITEM (owners.h). */
+enum deleted_tag {
+        DELETED_ITEM = 2, /* an item as encoded by item_put() */
+        DELETED_BYTES,    /* the offset as u64, then the content */
+        DELETED_DONE      /* 0 or an errno, as u32 */
+};
+
+/* Handles the request `deleted`. The reply has one row for each deleted entry that this node keeps below the
+ * path. The request has these optional arguments:
+ * - "since_ms" selects only the entries that were deleted within this many ms.
+ * - "restore" adds the deleted directories above the path, and gives each row the members "id", "mtime" and
+ *   "inode".
+ * - "parents" adds the directories that were not deleted themselves but held deleted entries. Their rows have
+ *   the member "parent". */
+void deleted_serve_list(struct mirror_request *r);
+/* Handles `fetch-deleted`: sends kept entries to another node. Each object in the array "entries" selects one
+ * entry by its "id". */
+void deleted_serve_fetch(struct mirror_request *r);
+/* Handles the request `restore` on the primary (restore.c), which restores the deleted entries below the
+ * path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name" and
+ * "address". */
+void deleted_serve_restore(struct mirror_request *r);

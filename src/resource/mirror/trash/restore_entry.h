@@ -1,0 +1,30 @@
+/* Creates restored entries in the primary's tree. An existing entry is never replaced (M30).
+ *
+ * The functions return 0 or a negative errno; -EEXIST means that the name is in use. */
+#pragma once
+
+#include "resource/mirror/mirror.h"
+#include "resource/mirror/fs/id_map.h"
+
+#define RESTORE_WHY 512
+
+/* Identifies a regular file that was restored. The owner is included because inode numbers are reused. */
+struct restored_file {
+        dev_t device;
+        ino_t inode;
+        uid_t uid;
+};
+
+/* Reads one entry of a `fetch-deleted` reply (requests.h), and creates it as `path`. Returns -ENOTCONN if the
+ * connection is lost. Returns -ESRCH, with the reason in `why`, if the file's owner is uncertain. `ret_file`
+ * is set only for a regular file. */
+int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
+                    const char *path, struct restored_file *ret_file, char why[static RESTORE_WHY]);
+/* Creates `path` as a hard link to the file `existing`. Returns -ESTALE if that name no longer refers to
+ * `file`. */
+int restore_link(struct mirror *m, const struct tree *tree, const char *existing,
+                 const struct restored_file *file, const char *path);
+/* Creates a directory whose owner and mode are unknown. Only root can enter it. */
+int restore_private_directory(struct mirror *m, const struct tree *tree, const char *path);
+/* Returns true if the name is in use. */
+bool restore_exists(const struct tree *tree, const char *path);

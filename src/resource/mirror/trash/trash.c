@@ -1,0 +1,477 @@
+/* Moves deleted files into a replica's trash, and removes them again when they expire or space runs out
+ * (M30). */
+#include "resource/mirror/trash/trash.h"
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "resource/mirror/apply/apply.h"
+#include "resource/mirror/trash/owners.h"
+#include "resource/mirror/trash/usage.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/statvfs.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define NS             1000000000LL
+#define CHECK_EVERY_US 500000
+/* interval at which the used space is counted again, because an administrator may remove kept files */
+#define RECOUNT_NS (3600 * NS)
+#define DIGITS     10 /* maximum number of deletions of one path that are kept per minute */
+/* maximum size of a file that is copied if it can be neither moved nor reflinked */
+#define COPY_MAX       (4 << 20)
+#define RESERVE_SHARE  20           /* 1/20 of the file system stays free */
+#define RESERVE_MAX    (8ULL << 30) /* upper limit of that reserve in bytes */
+#define RESERVE_INODES 200000       /* upper limit of that reserve in inodes */
+
+struct trash {
+        int64_t keep_ns, limit;
+        pthread_mutex_t lock; /* protects the following fields and all changes to the directory */
+        int dir;              /* -1 if not attached */
+        /* total space in use, and the part of it that was added since the last recount began */
+        struct trash_usage used, added;
+        int64_t recount_ns;
+        int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX if the trash is empty */
+
+        struct trash_queue queue; /* the next entries to expire, all from the oldest minute */
+        char minute[TRASH_GENERATION];
+        bool progress; /* one of the queued entries could be removed */
+        /* expiry skips the generations up to this one, because their entries could not be removed */
+        char skip[TRASH_GENERATION];
+};
+
+/* The tree and the ID mapping that a deleted entry comes from. */
+struct origin {
+        const struct tree *tree;
+        struct owners *owners;
+};
+
+static void charge(struct trash *t, const char *id, const struct stat *st)
+{
+        trash_usage_add(&t->used, id, st);
+        trash_usage_add(&t->added, id, st);
+}
+
+static void refund(struct trash *t, const char *id, const struct stat *st)
+{
+        trash_usage_subtract(&t->used, id, st);
+        trash_usage_subtract(&t->added, id, st);
+}
+
+/* Returns true if `bytes` more fit without touching the reserve. A file system that reports no size or no
+ * number of inodes has no such limit. */
+static bool has_room(const struct trash *t, uint64_t bytes)
+{
+        struct statvfs fs;
+
+        if (fstatvfs(t->dir, &fs) == -1)
+                return true;
+        uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE,
+                 inodes = fs.f_files / RESERVE_SHARE;
+        uint64_t available = (uint64_t)fs.f_bavail * fs.f_frsize;
+        return (fs.f_blocks == 0 || available >= bytes + (reserve < RESERVE_MAX ? reserve : RESERVE_MAX)) &&
+               fs.f_favail >= (inodes < RESERVE_INODES ? inodes : RESERVE_INODES);
+}
+
+/* --- Removing the oldest entries --- */
+
+static void fill_queue(struct trash *t)
+{
+        struct trash_queue *q = &t->queue;
+
+        if (t->minute[0] && !t->progress)
+                text_format(t->skip, sizeof(t->skip), "%s~", t->minute);
+        trash_queue_clear(&t->queue);
+        t->progress = false;
+        if (!trash_first_generation(t->dir, t->skip, t->minute)) {
+                t->minute[0] = '\0';
+                t->oldest_ns = INT64_MAX;
+                if (!t->skip[0])
+                        trash_usage_clear(&t->used);
+                return;
+        }
+        t->oldest_ns = trash_generation_start(t->minute) * NS;
+        t->minute[TRASH_GENERATION - 2] = '\0';
+        (void)trash_walk(t->dir, t->minute, "", trash_queue_add, q);
+        trash_queue_sort(q);
+}
+
+/* Removes the oldest entry if it was deleted at `until_ns` or earlier. Returns false if there is no such
+ * entry. */
+static bool remove_oldest(struct trash *t, int64_t until_ns)
+{
+        while (t->dir != -1 && t->oldest_ns != INT64_MAX && t->oldest_ns <= until_ns) {
+                if (t->queue.next == t->queue.count) {
+                        fill_queue(t);
+                        continue;
+                }
+                const struct trash_victim *v = &t->queue.victim[t->queue.next];
+                if (v->deleted_ns > until_ns)
+                        return false;
+                t->progress |= trash_usage_remove(&t->used, t->dir, v->id);
+                t->queue.next++;
+                return true;
+        }
+        return false;
+}
+
+/* Removes one entry before it expires, to make room for a new entry of `cost` bytes in the given share
+ * (usage.h). Returns false if there is none to remove. */
+static bool evict(struct trash *t, size_t share, int64_t cost)
+{
+        return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
+               remove_oldest(t, INT64_MAX);
+}
+
+/* Removes one entry if it was deleted by `until_ns`, if the trash exceeds `limit`, or if the disk has no room
+ * for `bytes` more. Returns false if there was nothing to remove. The lock is released after each entry, so
+ * that other threads can work between the calls. */
+static bool remove_one(struct trash *t, int64_t until_ns, int64_t limit, uint64_t bytes)
+{
+        pthread_mutex_lock(&t->lock);
+        bool urgent =
+                t->dir != -1 && t->oldest_ns != INT64_MAX && (t->used.bytes > limit || !has_room(t, bytes));
+        bool removed = urgent ? evict(t, 0, 0) : remove_oldest(t, until_ns);
+        pthread_mutex_unlock(&t->lock);
+        return removed;
+}
+
+void trash_make_room(struct trash *t, uint64_t bytes)
+{
+        struct statvfs fs;
+
+        if (!t)
+                return;
+        pthread_mutex_lock(&t->lock);
+        bool can_fit = t->dir != -1 && fstatvfs(t->dir, &fs) == 0 &&
+                       (uint64_t)fs.f_bfree * fs.f_frsize + (uint64_t)t->used.bytes >= bytes;
+        pthread_mutex_unlock(&t->lock);
+        while (can_fit && remove_one(t, -1, INT64_MAX, bytes))
+                ;
+}
+
+bool trash_shrink(struct trash *t)
+{
+        if (!t)
+                return false;
+        pthread_mutex_lock(&t->lock);
+        int64_t half = t->used.bytes / 2;
+        bool removed = evict(t, 0, 0);
+        pthread_mutex_unlock(&t->lock);
+        while (remove_one(t, -1, half, 0))
+                ;
+        return removed;
+}
+
+static bool add_cost(void *user, const struct trash_entry *e)
+{
+        trash_usage_add(user, e->id, &e->st);
+        return true;
+}
+
+/* Recounts the used space without holding the lock. Files that are added in the meantime may be counted
+ * twice, which errs on the safe side. */
+static void recount_when_due(struct trash *t)
+{
+        pthread_mutex_lock(&t->lock);
+        int dir = t->dir != -1 && clock_now_ns(CLOCK_REALTIME) >= t->recount_ns
+                          ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0)
+                          : -1;
+        if (dir != -1) {
+                t->recount_ns = clock_now_ns(CLOCK_REALTIME) + RECOUNT_NS;
+                trash_usage_clear(&t->added);
+        }
+        pthread_mutex_unlock(&t->lock);
+        if (dir == -1)
+                return;
+        struct trash_usage total = {0};
+        (void)trash_walk(dir, "", "", add_cost, &total);
+        close(dir);
+        pthread_mutex_lock(&t->lock);
+        trash_usage_clear(&t->used);
+        trash_usage_merge(&t->used, &total);
+        trash_usage_merge(&t->used, &t->added);
+        t->skip[0] = t->minute[0] = '\0';
+        t->oldest_ns = 0;
+        trash_queue_clear(&t->queue);
+        pthread_mutex_unlock(&t->lock);
+}
+
+static void *maintain(void *user)
+{
+        struct trash *t = user;
+
+        for (;; usleep(CHECK_EVERY_US)) {
+                recount_when_due(t);
+                while (remove_one(t, clock_now_ns(CLOCK_REALTIME) - t->keep_ns, t->limit, 0))
+                        ;
+        }
+        return NULL;
+}
+
+/* --- The trash directory --- */
+
+struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
+{
+        struct trash *t = calloc(1, sizeof(*t));
+        pthread_t thread;
+
+        if (!t)
+                return NULL;
+        t->keep_ns = keep_ms * 1000000;
+        t->limit = keep_ms ? size_limit : 0;
+        t->dir = -1;
+        pthread_mutex_init(&t->lock, NULL);
+        if (pthread_create(&thread, NULL, maintain, t) == 0 && pthread_detach(thread) == 0)
+                return t;
+        free(t);
+        return NULL;
+}
+
+static void attach(struct trash *t, const struct tree *tree, bool create)
+{
+        int dir = tree->root == -1 ? -1 : trash_open(tree, create);
+        struct stat old, new;
+
+        if (dir < 0 && t->dir == -1)
+                return;
+        if (dir >= 0 && t->dir != -1 && fstat(dir, &new) == 0 && fstat(t->dir, &old) == 0 &&
+            old.st_dev == new.st_dev && old.st_ino == new.st_ino) {
+                close(dir);
+                return;
+        }
+        if (t->dir != -1)
+                close(t->dir);
+        t->dir = dir < 0 ? -1 : dir;
+        trash_usage_clear(&t->used);
+        t->recount_ns = t->oldest_ns = 0;
+        t->skip[0] = t->minute[0] = '\0';
+        trash_queue_clear(&t->queue);
+}
+
+void trash_attach(struct trash *t, const struct tree *tree)
+{
+        if (pthread_mutex_trylock(&t->lock) != 0)
+                return;
+        attach(t, tree, false);
+        pthread_mutex_unlock(&t->lock);
+}
+
+/* --- Keeping deleted entries --- */
+
+static void record_owners(const struct trash *t, const struct origin *o, const char *id)
+{
+        struct item is;
+        int fd = o->owners && o->owners->by_name ? trash_open_entry(t->dir, id, &is) : -1;
+
+        if (fd < 0)
+                return;
+        kept_owners_record(o->owners, fd, &is);
+        item_done(&is);
+        close(fd);
+}
+
+/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_RECORD or TRASH_PARENT. */
+static void describe(struct trash *t, const struct origin *o, int fd, const char *id, const struct item *is,
+                     const char *attribute)
+{
+        char record[64];
+        size_t n = text_format(record, sizeof(record), "%lld %lld", (long long)clock_now_ns(CLOCK_REALTIME),
+                               (long long)is->mtime);
+        struct stat before, after;
+
+        if (fstat(fd, &before) == -1)
+                return;
+        if (copy_dress(fd, is) == 0) {
+                record_owners(t, o, id);
+                (void)fsetxattr(fd, attribute, record, n, 0);
+        }
+        if (fstat(fd, &after) == -1)
+                return;
+        refund(t, id, &before);
+        charge(t, id, &after);
+}
+
+/* Counts the space of a directory that was just created in the trash to hold deleted entries, and copies the
+ * attributes of the corresponding directory in the tree. If that directory is renamed later, a restore needs
+ * these attributes to create it again. */
+static void note_new_directory(struct trash *t, const struct origin *o, int fd, const char *id)
+{
+        const char *slash = strchr(id, '/');
+        struct stat st;
+        struct item is;
+
+        if (fstat(fd, &st) == 0)
+                charge(t, id, &st);
+        int original = slash ? trash_open_entry(o->tree->root, slash + 1, &is) : -1;
+        if (original < 0)
+                return;
+        if (is.kind == ITEM_DIRECTORY)
+                describe(t, o, fd, id, &is, TRASH_PARENT);
+        item_done(&is);
+        close(original);
+}
+
+/* Returns a descriptor of the directory `id`, which is created with its parents if necessary, or a negative errno. */
+static int make_directories(struct trash *t, const struct origin *o, const char *id)
+{
+        int fd = trash_directory(t->dir, id);
+        char part[ITEM_PATH];
+
+        if (fd != -ENOENT)
+                return fd;
+        fd = trash_directory(t->dir, "");
+        for (size_t used = 0, n; id[used] && fd >= 0; used += n + (id[used + n] == '/')) {
+                n = strcspn(id + used, "/");
+                text_format(part, sizeof(part), "%.*s", (int)(used + n), id);
+                bool is_new = mkdirat(fd, part + used, 0700) == 0;
+                int below = trash_directory(fd, part + used);
+                close(fd);
+                fd = below;
+                if (is_new && fd >= 0)
+                        note_new_directory(t, o, fd, part);
+        }
+        return fd;
+}
+
+/* Opens the directory `dir` in one generation of the current minute, and sets `id` to its path in the
+ * trash. */
+static int open_generation(struct trash *t, const struct origin *o, int digit, const char *dir,
+                           char id[static ITEM_PATH])
+{
+        char generation[TRASH_GENERATION];
+        int64_t now = clock_now_ns(CLOCK_REALTIME) / NS;
+
+        trash_name_generation(now, digit, generation);
+        text_format(id, ITEM_PATH, "%s%s%s", generation, dir[0] ? "/" : "", dir);
+        if (t->oldest_ns > now / 60 * 60 * NS)
+                t->oldest_ns = now / 60 * 60 * NS;
+        if (strcmp(generation, t->skip) <= 0)
+                t->skip[0] = '\0';
+        /* A directory that is queued for removal may gain entries here, so that its removal fails. That must
+         * not make fill_queue() skip the generation. */
+        t->progress = true;
+        return make_directories(t, o, id);
+}
+
+static int copy_content(int from, int to, off_t size)
+{
+        if (ioctl(to, FICLONE, from) == 0)
+                return 0;
+        if (size > COPY_MAX)
+                return -EFBIG;
+        for (ssize_t n; size > 0; size -= n)
+                if ((n = copy_file_range(from, NULL, to, NULL, (size_t)size, 0)) <= 0)
+                        return n == 0 ? -EIO : -errno;
+        return 0;
+}
+
+static int copy_file_to(int at, const char *file, int dir, const char *name)
+{
+        struct item is;
+        int from = trash_open_entry(at, file, &is);
+
+        if (from < 0)
+                return from;
+        int to = is.kind == ITEM_FILE ? openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600) : -1;
+        int error = to == -1 ? -EOPNOTSUPP : copy_content(from, to, (off_t)is.size);
+        error = error ? error : copy_dress(to, &is);
+        if (!error)
+                error = fsync(to) == -1 ? -errno : copy_name_file(to, dir, name);
+        if (to != -1)
+                close(to);
+        close(from);
+        item_done(&is);
+        return error;
+}
+
+/* Stores the file in the generation with this digit. In the last generation of a minute, it replaces an
+ * earlier deletion of the same path. */
+static int store(struct trash *t, const struct origin *o, int digit, int at, const char *file,
+                 const char *path, bool copy)
+{
+        char dir[ITEM_PATH], parent[ITEM_PATH], id[ITEM_PATH];
+        const char *name = item_split(path, dir);
+        int fd = open_generation(t, o, digit, dir, parent), error = -EXDEV;
+        struct stat st;
+
+        if (fd < 0)
+                return fd;
+        (void)item_path(parent, name, id); /* admit() has checked the length. */
+        if (digit == DIGITS - 1 && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            unlinkat(fd, name, 0) == 0)
+                refund(t, id, &st);
+        if (!copy)
+                error = renameat2(at, file, fd, name, RENAME_NOREPLACE) == -1 ? -errno : 0;
+        if (error == -EXDEV)
+                error = copy_file_to(at, file, fd, name);
+        if (!error)
+                record_owners(t, o, id);
+        if (!error && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+                charge(t, id, &st);
+        close(fd);
+        return error;
+}
+
+static bool is_taken(int error)
+{
+        return error == -EEXIST || error == -ENOTDIR || error == -ELOOP;
+}
+
+/* Makes room for an entry, and returns false if it cannot be kept. The caller holds the lock. */
+static bool admit(struct trash *t, const struct tree *tree, const char *path, const struct stat *st)
+{
+        size_t share = trash_share_of(path, st);
+        int64_t cost = trash_cost(st);
+
+        if (!trash_usage_admits(&t->used, share, cost, t->limit) ||
+            strlen(path) + TRASH_GENERATION + 2 > ITEM_PATH)
+                return false;
+        if (t->dir == -1)
+                attach(t, tree, true);
+        while (t->dir != -1 && (t->used.bytes + cost > t->limit || !has_room(t, 0)))
+                if (!evict(t, share, cost))
+                        return false;
+        return t->dir != -1;
+}
+
+bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners, int at, const char *file,
+                const char *path, bool copy)
+{
+        const struct origin o = {.tree = tree, .owners = owners};
+        int error = -EEXIST;
+        struct stat st;
+
+        if (fstatat(at, file, &st, AT_SYMLINK_NOFOLLOW) == -1)
+                return false;
+        pthread_mutex_lock(&t->lock);
+        if (admit(t, tree, path, &st))
+                for (int digit = 0; digit < DIGITS && is_taken(error); digit++)
+                        error = store(t, &o, digit, at, file, path, copy);
+        pthread_mutex_unlock(&t->lock);
+        return !error;
+}
+
+void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
+                          const struct item *is)
+{
+        const struct origin o = {.tree = tree, .owners = owners};
+        char id[ITEM_PATH];
+        int fd = -EEXIST;
+
+        pthread_mutex_lock(&t->lock);
+        if (admit(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
+                for (int digit = 0; digit < DIGITS && is_taken(fd); digit++)
+                        fd = open_generation(t, &o, digit, path, id);
+        if (fd >= 0) {
+                describe(t, &o, fd, id, is, TRASH_RECORD);
+                close(fd);
+        }
+        pthread_mutex_unlock(&t->lock);
+}

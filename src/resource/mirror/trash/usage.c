@@ -1,0 +1,230 @@
+/* Counts the trash's space per user and top-level directory, and evicts entries from the largest share. */
+#include "resource/mirror/trash/usage.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define LEAST_COST 1024
+
+/* --- Queues --- */
+
+bool trash_queue_add(void *queue, const struct trash_entry *e)
+{
+        struct trash_queue *q = queue;
+
+        if (q->count == q->capacity) {
+                struct trash_victim *larger = reallocarray(q->victim, 2 * q->capacity + 64, sizeof(*larger));
+
+                if (!larger)
+                        return false;
+                q->victim = larger;
+                q->capacity = 2 * q->capacity + 64;
+        }
+        q->victim[q->count] = (struct trash_victim){
+                .id = strdup(e->id), .deleted_ns = e->deleted_ns, .directory = S_ISDIR(e->st.st_mode)};
+        return q->victim[q->count].id && ++q->count;
+}
+
+static int compare_victims(const void *a, const void *b)
+{
+        const struct trash_victim *x = a, *y = b;
+
+        if (x->directory != y->directory)
+                return x->directory - y->directory;
+        return x->directory ? strcmp(y->id, x->id)
+                            : (x->deleted_ns > y->deleted_ns) - (x->deleted_ns < y->deleted_ns);
+}
+
+void trash_queue_sort(struct trash_queue *q)
+{
+        if (q->count > 0)
+                qsort(q->victim, q->count, sizeof(*q->victim), compare_victims);
+        while (q->count > 0 && !q->victim[0].directory && q->victim[q->count - 1].directory)
+                free(q->victim[--q->count].id);
+}
+
+void trash_queue_clear(struct trash_queue *q)
+{
+        for (size_t i = 0; i < q->count; i++)
+                free(q->victim[i].id);
+        free(q->victim);
+        *q = (struct trash_queue){0};
+}
+
+/* --- Accounting --- */
+
+int64_t trash_cost(const struct stat *st)
+{
+        int64_t bytes = st->st_blocks * 512;
+
+        return S_ISDIR(st->st_mode) ? TRASH_DIRECTORY_COST : bytes > LEAST_COST ? bytes : LEAST_COST;
+}
+
+size_t trash_share_of(const char *path, const struct stat *st)
+{
+        size_t n = strcspn(path, "/");
+
+        return XXH3_64bits_withSeed(path, path[n] || S_ISDIR(st->st_mode) ? n : 0, st->st_uid) % TRASH_SHARES;
+}
+
+static struct trash_share *find_share(struct trash_usage *u, const char *id, const struct stat *st)
+{
+        const char *slash = strchr(id, '/');
+
+        return &u->share[trash_share_of(slash ? slash + 1 : "", st)];
+}
+
+static void add_to_share(struct trash_share *s, int64_t bytes, int64_t minute)
+{
+        s->bytes += bytes;
+        if (minute <= 0 || (s->minute && s->minute < minute))
+                return;
+        s->minute = minute;
+        s->listed = false;
+}
+
+void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st)
+{
+        u->bytes += trash_cost(st);
+        add_to_share(find_share(u, id, st), trash_cost(st), trash_generation_start(id));
+}
+
+void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st)
+{
+        struct trash_share *s = find_share(u, id, st);
+        int64_t cost = trash_cost(st);
+
+        u->bytes = u->bytes > cost ? u->bytes - cost : 0;
+        s->bytes = s->bytes > cost ? s->bytes - cost : 0;
+}
+
+void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from)
+{
+        to->bytes += from->bytes;
+        for (size_t i = 0; i < TRASH_SHARES; i++)
+                add_to_share(&to->share[i], from->share[i].bytes, from->share[i].minute);
+}
+
+void trash_usage_clear(struct trash_usage *u)
+{
+        for (size_t i = 0; i < TRASH_SHARES; i++)
+                trash_queue_clear(&u->share[i].queue);
+        memset(u, 0, sizeof(*u));
+}
+
+/* --- Removing entries --- */
+
+/* No symbolic link is followed, because the kept directories belong to their users. */
+bool trash_usage_remove(struct trash_usage *u, int trash, const char *id)
+{
+        char dir[ITEM_PATH];
+        const char *name = item_split(id, dir);
+        int at = trash_directory(trash, dir);
+        struct stat st;
+
+        if (at < 0)
+                return at == -ENOENT;
+        bool removed = fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+                       unlinkat(at, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) == 0;
+        bool gone = removed || errno == ENOENT;
+        close(at);
+        if (removed)
+                trash_usage_subtract(u, id, &st);
+        return gone;
+}
+
+bool trash_usage_admits(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit)
+{
+        int64_t needed = cost;
+
+        if (u->bytes + cost <= limit)
+                return true;
+        for (size_t i = 0; i < TRASH_SHARES; i++)
+                if (i != share)
+                        needed += u->share[i].bytes < cost ? u->share[i].bytes : cost;
+        return needed <= limit;
+}
+
+struct listing_of_shares {
+        struct trash_usage *usage;
+        bool selected[TRASH_SHARES];
+};
+
+static bool list_entry(void *user, const struct trash_entry *e)
+{
+        const struct listing_of_shares *l = user;
+        size_t share = trash_share_of(e->path, &e->st);
+
+        return !l->selected[share] || trash_queue_add(&l->usage->share[share].queue, e);
+}
+
+/* Fills the queue of the largest share from its oldest minute. Shares of a similar size are likely to be
+ * next, so the same walk fills their queues too. */
+static void list_minute(struct trash_usage *u, int trash, const struct trash_share *largest)
+{
+        struct listing_of_shares l = {.usage = u};
+        char prefix[TRASH_GENERATION];
+
+        for (size_t i = 0; i < TRASH_SHARES; i++) {
+                struct trash_share *s = &u->share[i];
+
+                l.selected[i] = !s->listed && s->minute == largest->minute && s->bytes >= largest->bytes / 2;
+                if (l.selected[i])
+                        trash_queue_clear(&s->queue);
+        }
+        trash_name_generation(largest->minute, 0, prefix);
+        prefix[TRASH_GENERATION - 2] = '\0';
+        (void)trash_walk(trash, prefix, "", list_entry, &l);
+        for (size_t i = 0; i < TRASH_SHARES; i++)
+                if (l.selected[i]) {
+                        trash_queue_sort(&u->share[i].queue);
+                        u->share[i].listed = true;
+                }
+}
+
+static void advance_minute(struct trash_share *s, int trash)
+{
+        char last[TRASH_GENERATION], next[TRASH_GENERATION];
+
+        trash_name_generation(s->minute, 0, last);
+        last[TRASH_GENERATION - 2] = '~';
+        s->minute = trash_first_generation(trash, last, next) ? trash_generation_start(next) : 0;
+        s->listed = false;
+        trash_queue_clear(&s->queue);
+}
+
+static struct trash_share *find_largest(struct trash_usage *u, size_t share, int64_t cost)
+{
+        struct trash_share *largest = NULL;
+        int64_t most = 0;
+
+        for (size_t i = 0; i < TRASH_SHARES; i++) {
+                int64_t bytes = u->share[i].bytes + (i == share ? cost : 0);
+
+                if (u->share[i].minute && u->share[i].bytes > 0 && bytes > most) {
+                        largest = &u->share[i];
+                        most = bytes;
+                }
+        }
+        return largest;
+}
+
+bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost)
+{
+        for (struct trash_share *s; (s = find_largest(u, share, cost));) {
+                if (s->queue.next < s->queue.count) {
+                        if (trash_usage_remove(u, trash, s->queue.victim[s->queue.next++].id))
+                                s->listed = false;
+                        return true;
+                }
+                if (s->listed)
+                        advance_minute(s, trash);
+                else
+                        list_minute(u, trash, s);
+        }
+        return false;
+}

@@ -1,0 +1,69 @@
+/* Accounts for the space that the trash uses, and chooses which files to remove when space runs out.
+ *
+ * The entries of one user below one top-level directory form a share. The largest share loses its oldest
+ * entries first, so that the deletions of one customer do not displace the files of the others. Shares are
+ * found by a hash, so two of them are occasionally counted as one. The caller does all locking. */
+#pragma once
+
+#include "resource/mirror/trash/trash.h"
+
+#define TRASH_SHARES         1024
+#define TRASH_DIRECTORY_COST 4096
+
+struct trash_victim {
+        char *id;
+        int64_t deleted_ns;
+        bool directory;
+};
+
+/* The next entries to be removed, all from one minute. A zeroed struct is empty. */
+struct trash_queue {
+        struct trash_victim *victim;
+        size_t count, capacity, next;
+};
+
+/* Adds an entry to `queue`, which is a struct trash_queue. This is a trash_entry_fn. */
+bool trash_queue_add(void *queue, const struct trash_entry *e);
+/* Sorts the queue for removal: files in the order of their deletion, and directories from the bottom up. If
+ * the queue has any file, its directories are dropped from it, because files that are kept later may need the
+ * attributes of those directories. */
+void trash_queue_sort(struct trash_queue *q);
+void trash_queue_clear(struct trash_queue *q);
+
+struct trash_share {
+        int64_t bytes;
+        /* the oldest minute (in seconds since 1970) that may have removable entries of this share; 0 if there
+         * is none */
+        int64_t minute;
+        bool listed; /* the entries of that minute have not changed since `queue` was filled */
+        struct trash_queue queue;
+};
+
+/* A zeroed struct is empty. */
+struct trash_usage {
+        int64_t bytes;
+        struct trash_share share[TRASH_SHARES];
+};
+
+/* Returns the number of bytes that an entry counts as. */
+int64_t trash_cost(const struct stat *st);
+/* Returns the index of the share for the entry that was `path` in the mirrored directory. */
+size_t trash_share_of(const char *path, const struct stat *st);
+
+/* Counts an entry. `id` is as in struct trash_entry. */
+void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st);
+void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st);
+void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from);
+void trash_usage_clear(struct trash_usage *u);
+
+/* Removes the entry from the directory `trash`, and subtracts its cost. Returns false if the entry still
+ * exists. */
+bool trash_usage_remove(struct trash_usage *u, int trash, const char *id);
+/* Returns true if a new entry of `cost` bytes may be kept in `share`. The entry must fit within `limit`, if
+ * necessary after evicting other entries. For this purpose, no other share may be reduced to less than `cost`
+ * bytes. */
+bool trash_usage_admits(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit);
+/* Tries to remove the oldest entry of the largest share. When the shares are compared, the `cost` of the
+ * entry that is about to be added is counted toward `share`. Returns false if there is nothing left to
+ * try. */
+bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost);

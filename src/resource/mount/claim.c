@@ -1,0 +1,48 @@
+/* Builds and compares the keys that haven-mount uses for SCSI reservations and disk heartbeats. */
+#include "resource/mount/claim.h"
+
+#include "base/text.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define NODE_AT     44
+#define CLUSTER_AT  48
+#define EPOCH       ((1ULL << NODE_AT) - 1)
+#define NUMBER_BITS 24
+/* The low bits of an epoch's number hold the index of the leader that issued it (next_epoch()). The key omits
+ * them, because all epochs of a term normally come from one leader. */
+#define AUTHOR_BITS 6
+
+uint64_t claim_read(const char *text)
+{
+        unsigned cluster, node, term, n;
+
+        if (sscanf(text, "%u.%u.%u.%u", &cluster, &node, &term, &n) != 4)
+                return 0;
+        uint64_t head = (cluster ^ cluster >> 16) & 0xffff;
+        return (head ? head : 1) << CLUSTER_AT | (uint64_t)(node & 0xf) << NODE_AT |
+               (uint64_t)(term & 0xfffff) << NUMBER_BITS | (n >> AUTHOR_BITS & 0xffffff);
+}
+
+enum claim_kind claim_judge(uint64_t ours, uint64_t other)
+{
+        if (other == ours)
+                return CLAIM_OURS;
+        if (other >> CLUSTER_AT != ours >> CLUSTER_AT)
+                return CLAIM_FOREIGN;
+        return (other & EPOCH) < (ours & EPOCH) ? CLAIM_OLDER : CLAIM_NEWER;
+}
+
+void claim_name(uint64_t key, const char *nodes, char *name, size_t size)
+{
+        const char *at = nodes;
+
+        for (unsigned i = key >> NODE_AT & 0xf; i > 0 && *at; i--) {
+                at += strcspn(at, " ");
+                at += *at == ' ';
+        }
+        text_format(name, size, "%.*s", (int)strcspn(at, " "), at);
+        if (!name[0])
+                text_copy(name, size, "another node");
+}

@@ -1,0 +1,388 @@
+/* The part of haven-mount that searches /proc for the users of a file system. */
+#include "resource/mount/holders.h"
+
+#include "base/file.h"
+#include "base/system/mount_table.h"
+#include "base/text.h"
+#include "resource/mount/unix_sockets.h"
+#include "resource/mount/subtree.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define PROC_PATH 64
+
+static ino_t last_namespace; /* Namespace of the subtree that view_of() has cached, or 0. */
+
+static ino_t namespace_of(pid_t pid)
+{
+        struct stat st;
+        char path[PROC_PATH];
+
+        snprintf(path, sizeof(path), "/proc/%d/ns/mnt", pid);
+        return stat(path, &st) == 0 ? st.st_ino : 0;
+}
+
+/* Returns the mounts of `device`, and the mounts below them, in the mount namespace of process `pid`. The
+ * result is valid until the next call. It is cached, because most processes share one namespace with a long
+ * mount table. If `pid` is in the same namespace as haven-mount, the function reads haven-mount's own mount
+ * table, because `pid` may be in a chroot and see only a part of it. */
+static const struct subtree *view_of(pid_t pid, dev_t device)
+{
+        static struct subtree last;
+        ino_t namespace = namespace_of(pid);
+
+        if (!namespace || namespace != last_namespace || device != last.device) {
+                subtree_free(&last);
+                (void)subtree_read(namespace && namespace == namespace_of(getpid()) ? getpid() : pid, device,
+                                   &last);
+        }
+        last_namespace = namespace;
+        return &last;
+}
+
+static bool holds_descriptor(pid_t pid, const struct subtree *v)
+{
+        char path[PROC_PATH], text[1024];
+        struct dirent *entry;
+        bool found = false;
+
+        snprintf(path, sizeof(path), "/proc/%d/fdinfo", pid);
+        DIR *d = opendir(path);
+        while (d && !found && (entry = readdir(d))) {
+                int fd = openat(dirfd(d), entry->d_name, O_RDONLY | O_CLOEXEC);
+                ssize_t n = fd == -1 ? -1 : read(fd, text, sizeof(text) - 1);
+                if (fd != -1)
+                        close(fd);
+                if (n <= 0)
+                        continue;
+                text[n] = '\0';
+                const char *id = strstr(text, "mnt_id:");
+                found = id && subtree_has_id(v, atoi(id + strlen("mnt_id:")));
+        }
+        if (d)
+                closedir(d);
+        return found;
+}
+
+/* Returns true if the file `path` on `device` lies in one of the mounts of `v`. The device number alone is
+ * not enough. A mount in `v` may be a bind mount of /usr, for example, and processes that use /usr by its
+ * normal path do not keep that mount busy. */
+static bool is_in_submount(const struct subtree *v, dev_t device, const char *path)
+{
+        for (size_t i = 0; v && i < v->count; i++)
+                if (v->entry[i]->device == device && mount_path_is_in(path, v->entry[i]->point))
+                        return true;
+        return false;
+}
+
+/* Returns true if the process has a memory-mapped file, such as its executable or a library, on `device` or
+ * in one of the mounts of `v`. `v` may be NULL. */
+static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
+{
+        char path[PROC_PATH], line[PATH_MAX + 128];
+        unsigned major, minor;
+        bool found = false;
+
+        snprintf(path, sizeof(path), "/proc/%d/maps", pid);
+        FILE *maps = fopen(path, "re");
+        while (maps && !found && fgets(line, sizeof(line), maps))
+                found = sscanf(line, "%*s %*s %*s %x:%x", &major, &minor) == 2 &&
+                        (makedev(major, minor) == device ||
+                         is_in_submount(v, makedev(major, minor), line + strcspn(line, "/")));
+        if (maps)
+                fclose(maps);
+        return found;
+}
+
+/* Returns true if the process's "cwd" or "root" is in the subtree. The path is compared first, so that
+ * directories elsewhere are not accessed. */
+static bool holds_directory(pid_t pid, const char *which, const struct subtree *v)
+{
+        char path[PROC_PATH], target[PATH_MAX];
+        struct statx st;
+
+        snprintf(path, sizeof(path), "/proc/%d/%s", pid, which);
+        ssize_t n = readlink(path, target, sizeof(target) - 1);
+        if (n <= 0)
+                return false;
+        target[n] = '\0';
+        return subtree_has_path(v, target) &&
+               statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 &&
+               (!(st.stx_mask & STATX_MNT_ID) || subtree_has_id(v, (int)st.stx_mnt_id));
+}
+
+static bool is_on_device(const struct statx *file, const void *device)
+{
+        return makedev(file->stx_dev_major, file->stx_dev_minor) == *(const dev_t *)device;
+}
+
+static bool is_in_view(const struct statx *file, const void *view)
+{
+        const struct subtree *v = view;
+
+        return file->stx_mask & STATX_MNT_ID ? subtree_has_id(v, (int)file->stx_mnt_id)
+                                             : is_on_device(file, &v->device);
+}
+
+static bool holds(pid_t pid, dev_t device)
+{
+        const struct subtree *v = view_of(pid, device);
+
+        return v->count > 0 && (holds_descriptor(pid, v) || holds_directory(pid, "cwd", v) ||
+                                holds_directory(pid, "root", v) || holds_mapping(pid, device, v) ||
+                                sockets_match(pid, is_in_view, v));
+}
+
+/* Returns true if the process has the block device open. A virtual machine uses a loop device in this way,
+ * without mounting it. */
+static bool holds_device_node(pid_t pid, dev_t device)
+{
+        char path[PROC_PATH], target[sizeof("/dev/") - 1];
+        struct dirent *entry;
+        struct statx st;
+        bool found = false;
+
+        snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+        DIR *d = opendir(path);
+        while (d && !found && (entry = readdir(d)))
+                found = readlinkat(dirfd(d), entry->d_name, target, sizeof(target)) == sizeof(target) &&
+                        memcmp(target, "/dev/", sizeof(target)) == 0 &&
+                        statx(dirfd(d), entry->d_name, AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 &&
+                        S_ISBLK(st.stx_mode) && makedev(st.stx_rdev_major, st.stx_rdev_minor) == device;
+        if (d)
+                closedir(d);
+        return found;
+}
+
+/* Returns true if the file is on `device`. Uses only cached attributes, because asking a file server might
+ * hang. */
+static bool lies_on(int directory, const char *name, dev_t device)
+{
+        struct statx st;
+
+        return statx(directory, name, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_TYPE, &st) == 0 &&
+               is_on_device(&st, &device);
+}
+
+/* Returns true if the process uses a lazily unmounted file system, which appears in no mount table. */
+static bool holds_unseen(pid_t pid, dev_t device)
+{
+        char path[PROC_PATH];
+        struct dirent *entry;
+
+        snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+        DIR *d = opendir(path);
+        if (!d)
+                return false;
+        bool found = lies_on(dirfd(d), "../cwd", device) || lies_on(dirfd(d), "../root", device);
+        while (!found && (entry = readdir(d)))
+                found = entry->d_name[0] != '.' && lies_on(dirfd(d), entry->d_name, device);
+        closedir(d);
+        return found || holds_mapping(pid, device, NULL) || sockets_match(pid, is_on_device, &device);
+}
+
+static void take_name(struct holder *h)
+{
+        char path[PROC_PATH];
+
+        snprintf(path, sizeof(path), "/proc/%d/comm", h->pid);
+        ssize_t n = file_read(path, h->name, sizeof(h->name) - 1);
+        h->name[n > 0 ? n : 0] = '\0';
+        h->name[strcspn(h->name, "\n")] = '\0';
+        text_clean(h->name);
+}
+
+static size_t find(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
+                   struct holder ret_list[static HOLDERS_MAX])
+{
+        DIR *d = opendir("/proc");
+        struct dirent *entry;
+        size_t count = 0;
+
+        last_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
+        while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
+                pid_t pid = atoi(entry->d_name);
+                if (pid <= 1 || pid == getpid() || !is_holder(pid, device))
+                        continue;
+                ret_list[count].pid = pid;
+                take_name(&ret_list[count++]);
+        }
+        if (d)
+                closedir(d);
+        return count;
+}
+
+size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+{
+        return find(device, holds, ret_list);
+}
+
+size_t holders_left(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+{
+        return find(device, holds_unseen, ret_list);
+}
+
+size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+{
+        return find(device, holds_device_node, ret_list);
+}
+
+/* --- Other mount namespaces --- */
+
+static bool is_known(const ino_t *known, size_t count, ino_t namespace)
+{
+        for (size_t i = 0; i < count; i++)
+                if (known[i] == namespace)
+                        return true;
+        return false;
+}
+
+size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+{
+        static ino_t known[HOLDERS_MAX + 1];
+        struct dirent *entry;
+        size_t count = 0;
+        DIR *d = opendir("/proc");
+
+        last_namespace = 0;
+        view_of(getpid(), device);
+        known[0] = last_namespace;
+        while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
+                pid_t pid = atoi(entry->d_name);
+                if (pid <= 0 || view_of(pid, device)->count == 0 ||
+                    is_known(known, count + 1, last_namespace))
+                        continue;
+                known[count + 1] = last_namespace;
+                ret_list[count].pid = pid;
+                take_name(&ret_list[count++]);
+        }
+        if (d)
+                closedir(d);
+        return count;
+}
+
+/* Enters the mount namespace and the root directory of another process, and unmounts one mount of `v` there.
+ * This must run in a child process, because the caller could not return to its own namespace and root.
+ * Returns 0 or a positive errno. */
+static int unmount_in(int namespace, int root, const struct subtree *v)
+{
+        char failed[PATH_MAX];
+
+        if (setns(namespace, CLONE_NEWNS) == -1 || fchdir(root) == -1 || chroot(".") == -1)
+                return errno;
+        return -subtree_unmount_one(v, failed);
+}
+
+static int unmount_in_child(int namespace, int root, const struct subtree *v)
+{
+        int status = EIO << 8;
+        pid_t pid = fork();
+
+        if (pid == 0)
+                _exit(unmount_in(namespace, root, v));
+        while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
+                ;
+        return WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
+}
+
+int holder_unmount(const struct holder *h, dev_t device)
+{
+        char path[PROC_PATH];
+
+        snprintf(path, sizeof(path), "/proc/%d/ns/mnt", h->pid);
+        int namespace = open(path, O_RDONLY | O_CLOEXEC);
+        snprintf(path, sizeof(path), "/proc/%d/root", h->pid);
+        int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        int error = namespace == -1 || root == -1 ? -EIO : 0;
+        for (size_t done = 0; !error; done++) {
+                last_namespace = 0;
+                const struct subtree *v = view_of(h->pid, device);
+                if (v->count == 0) {
+                        error = done > 0 ? 0 : -ENOENT;
+                        break;
+                }
+                error = unmount_in_child(namespace, root, v);
+        }
+        if (namespace != -1)
+                close(namespace);
+        if (root != -1)
+                close(root);
+        return error;
+}
+
+void holder_signal(const struct holder *h, dev_t device, int number)
+{
+        int fd = (int)syscall(SYS_pidfd_open, h->pid, 0);
+
+        if (fd == -1)
+                return;
+        /* Check again after opening the pidfd, so that the signal cannot reach a process that has reused the
+         * PID. */
+        if (holds(h->pid, device) || holds_unseen(h->pid, device) || holds_device_node(h->pid, device))
+                syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
+        close(fd);
+}
+
+/* --- Use by the kernel --- */
+
+static bool find_loop(const char *point, char *text, size_t size)
+{
+        glob_t found;
+        char file[PATH_MAX];
+        bool is = false;
+
+        if (glob("/sys/block/loop*/loop/backing_file", 0, NULL, &found) != 0)
+                return false;
+        for (size_t i = 0; i < found.gl_pathc && !is; i++) {
+                ssize_t n = file_read(found.gl_pathv[i], file, sizeof(file) - 1);
+                file[n > 0 ? n : 0] = '\0';
+                file[strcspn(file, "\n")] = '\0';
+                is = mount_path_is_in(file, point);
+                const char *name = found.gl_pathv[i] + strlen("/sys/block/");
+                if (is)
+                        text_format(text, size, "the loop device /dev/%.*s is backed by %s",
+                                    (int)strcspn(name, "/"), name, file);
+        }
+        globfree(&found);
+        return is;
+}
+
+/* Searches the file `list`, whose lines begin with a path, for a path below `point`. */
+static bool find_line(const char *list, const char *point, const char *what, char *text, size_t size)
+{
+        char line[PATH_MAX + 256];
+        bool is = false;
+        FILE *f = fopen(list, "re");
+
+        while (f && !is && fgets(line, sizeof(line), f)) {
+                line[strcspn(line, " \t\n")] = '\0';
+                is = line[0] == '/' && mount_path_is_in(line, point);
+        }
+        if (f)
+                fclose(f);
+        if (is)
+                text_format(text, size, "%s %s", line, what);
+        return is;
+}
+
+bool holders_in_kernel(const char *point, char *text, size_t size)
+{
+        return find_loop(point, text, size) ||
+               find_line("/proc/swaps", point, "is in use as swap space", text, size) ||
+               find_line("/proc/fs/nfsd/exports", point, "is exported by NFS", text, size) ||
+               find_line("/var/lib/nfs/etab", point, "is exported by NFS", text, size);
+}

@@ -1,0 +1,20 @@
+/* Finds and detaches the loop devices whose backing file keeps a file system busy. Used by haven-mount. */
+#pragma once
+
+#include "resource/mount/subtree.h"
+
+#define LOOP_DEVICES 65
+
+struct loop {
+        char node[32]; /* For example "/dev/loop0". */
+        int fd;        /* While this is open, the device cannot be reassigned to another file. */
+        char file[PATH_MAX];
+        size_t count;
+        dev_t device[LOOP_DEVICES]; /* The partitions, followed by the whole device. */
+};
+
+/* Calls `found` for each loop device that is backed by a file on the subtree's own device. */
+void loops_each(const struct subtree *s, void (*found)(const struct loop *loop, void *user), void *user);
+/* Detaches a loop device. If it is still open, the kernel detaches it when its last user closes it. Returns 0
+ * or a negative errno. */
+int loop_detach(const struct loop *loop);

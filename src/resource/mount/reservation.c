@@ -1,0 +1,295 @@
+/* The part of haven-mount that acquires, maintains and releases a SCSI persistent reservation on all paths of
+ * a disk. */
+#include "resource/mount/reservation.h"
+
+#include "resource/agent/agent.h"
+#include "base/text.h"
+#include "resource/mount/claim.h"
+#include "resource/mount/scsi_paths.h"
+#include "resource/mount/scsi.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#define UNDER_WAY 200000 /* Microseconds for a preempted node's writes in progress to finish. */
+#define ROUNDS    10     /* Attempts to acquire, since other nodes may register concurrently. */
+
+/* --- Operations on all paths --- */
+
+/* Reads the registered keys through the first path that responds. */
+static int read_keys(const struct paths *p, struct scsi_keys *ret_keys)
+{
+        int error = -ENODEV;
+
+        ret_keys->count = 0;
+        for (size_t i = 0; i < p->count && error; i++)
+                error = scsi_read_keys(p->fd[i], ret_keys);
+        return error;
+}
+
+static int read_holder(const struct paths *p, struct scsi_holder *ret_holder)
+{
+        int error = -ENODEV;
+
+        *ret_holder = (struct scsi_holder){0};
+        for (size_t i = 0; i < p->count && error; i++)
+                error = scsi_read_holder(p->fd[i], ret_holder);
+        return error;
+}
+
+/* Sends the change through the first path that responds. */
+static int change(const struct paths *p, enum scsi_change what, uint64_t key, uint64_t other)
+{
+        int error = -ENODEV;
+
+        for (size_t i = 0; i < p->count && error; i++) {
+                error = scsi_change(p->fd[i], what, key, other);
+                if (error == -EBADE || error == -EOPNOTSUPP)
+                        break;
+        }
+        return error;
+}
+
+static int register_all(const struct paths *p, uint64_t key)
+{
+        int error = -ENODEV;
+
+        for (size_t i = 0; i < p->count; i++) {
+                int e = scsi_change(p->fd[i], SCSI_REGISTER_NEW, 0, key);
+                error = error ? e : 0;
+        }
+        return error;
+}
+
+static void forget_all(const struct paths *p, uint64_t key)
+{
+        for (size_t i = 0; i < p->count; i++)
+                (void)scsi_change(p->fd[i], SCSI_REGISTER, key, 0);
+}
+
+/* --- Acquiring --- */
+
+static void __attribute__((noreturn)) cannot(const struct work *w, int error)
+{
+        if (error == -EOPNOTSUPP)
+                fail(AGENT_ARGUMENTS,
+                     "%s does not support SCSI persistent reservations; to mount it without a reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
+                     w->device);
+        fail(AGENT_FAILED, "cannot reserve %s: %s", w->device, strerror(-error));
+}
+
+/* Unregisters this node and fails if a newer or foreign key is registered. */
+static void respect(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
+{
+        char who[RESERVATION_WHO];
+
+        for (size_t i = 0; i < keys->count; i++) {
+                enum claim_kind kind = claim_judge(w->claim, keys->key[i]);
+                if (kind == CLAIM_OURS || kind == CLAIM_OLDER)
+                        continue;
+                forget_all(p, w->claim);
+                claim_name(keys->key[i], w->nodes, who, sizeof(who));
+                if (kind == CLAIM_NEWER)
+                        fail(AGENT_FAILED,
+                             "%s is reserved by %s, which was assigned the group more recently than this node. If the reservation is left over from before the cluster was reinitialized, remove the reservation key 0x%" PRIx64
+                             " with sg_persist(8)",
+                             w->device, who, keys->key[i]);
+                fail(AGENT_ARGUMENTS,
+                     "%s is reserved by a machine outside this cluster (key 0x%" PRIx64
+                     "); if that machine no longer uses the disk, remove the key with sg_persist(8)",
+                     w->device, keys->key[i]);
+        }
+}
+
+/* Takes one step towards the goal that this node holds the reservation and no older key is registered. A step
+ * reserves the disk, preempts one older key, or clears a reservation of the wrong type. Returns 0 if the goal
+ * is reached, and -EAGAIN if the caller must read the keys and call again. Returns -EACCES if a newer or
+ * foreign key holds the reservation, or another negative errno. */
+static int settle(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
+{
+        struct scsi_holder holder;
+        int error = read_holder(p, &holder);
+
+        if (error)
+                return error;
+        enum claim_kind kind = claim_judge(w->claim, holder.key);
+        if (holder.key != 0 && kind != CLAIM_OURS && kind != CLAIM_OLDER)
+                return -EACCES;
+        if (holder.key == 0)
+                error = change(p, SCSI_RESERVE, w->claim, 0);
+        else if (holder.key != w->claim)
+                error = change(p, SCSI_PREEMPT, w->claim, holder.key);
+        else if (holder.type != SCSI_REGISTRANTS_WRITE)
+                error = change(p, SCSI_CLEAR, w->claim, 0);
+        if (error && error != -EBADE)
+                return error;
+        if (error || holder.key != w->claim || holder.type != SCSI_REGISTRANTS_WRITE)
+                return -EAGAIN;
+        for (size_t i = 0; i < keys->count; i++)
+                if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
+                        error = change(p, SCSI_PREEMPT, w->claim, keys->key[i]);
+                        return error && error != -EBADE ? error : -EAGAIN;
+                }
+        return 0;
+}
+
+static bool has(const struct scsi_keys *keys, uint64_t key)
+{
+        for (size_t i = 0; i < keys->count; i++)
+                if (keys->key[i] == key)
+                        return true;
+        return false;
+}
+
+static bool say_who_was_there(const struct work *w, const struct scsi_keys *keys)
+{
+        char who[RESERVATION_WHO];
+
+        for (size_t i = 0; i < keys->count; i++)
+                if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
+                        claim_name(keys->key[i], w->nodes, who, sizeof(who));
+                        tell("%s was reserved by %s; preempting that reservation, so that the previous holder can no longer write to the disk",
+                             w->device, who);
+                        return true;
+                }
+        return false;
+}
+
+void reservation_take(const struct work *w)
+{
+        struct paths p;
+        struct scsi_keys keys;
+        char why[PATHS_WHY];
+
+        if (paths_open(w->number, &p, why) != 0)
+                fail(AGENT_ARGUMENTS,
+                     "cannot reserve %s: %s; to mount it without a SCSI reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
+                     w->device, why);
+        int error = read_keys(&p, &keys);
+        if (error)
+                cannot(w, error);
+        respect(w, &p, &keys);
+        bool was_there = say_who_was_there(w, &keys);
+        error = -EAGAIN;
+        for (int i = 0; i < ROUNDS && error == -EAGAIN; i++) {
+                error = has(&keys, w->claim) && i > 0 ? 0 : register_all(&p, w->claim);
+                error = error ? error : read_keys(&p, &keys);
+                if (error)
+                        cannot(w, error);
+                respect(w, &p, &keys);
+                error = settle(w, &p, &keys);
+                /* A newer or foreign key holds the reservation. Go through the loop once more, so that
+                 * respect() fails with a message that names the holder. */
+                error = error == -EACCES ? -EAGAIN : error;
+        }
+        if (error)
+                cannot(w, error == -EAGAIN ? -EBUSY : error);
+        if (was_there)
+                usleep(UNDER_WAY);
+        paths_close(&p);
+}
+
+/* --- Maintaining and releasing --- */
+
+/* Registers this node's key on the paths that have appeared since the first registration, and stores the
+ * number of registered paths in `ret_count`. Returns false if the reservation is lost; the caller must then
+ * unregister on all paths.
+ *
+ * Another node may preempt this one while the function runs, and a new registration would then wrongly
+ * restore this node's write access. The function therefore reads the keys again at the end, and returns false
+ * if it finds a newer one. */
+static bool register_late(const struct work *w, const struct paths *p, size_t *ret_count)
+{
+        struct scsi_keys keys;
+
+        *ret_count = 0;
+        for (size_t i = 0; i < p->count; i++) {
+                int error = scsi_change(p->fd[i], SCSI_REGISTER, w->claim, w->claim);
+                if (error == -EBADE && (read_keys(p, &keys) != 0 || !has(&keys, w->claim)))
+                        return false;
+                if (error == -EBADE)
+                        error = scsi_change(p->fd[i], SCSI_REGISTER_NEW, 0, w->claim);
+                /* A path that failed is not counted, so the next call of reservation_hold() tries again. */
+                *ret_count += error == 0;
+        }
+        if (read_keys(p, &keys) != 0)
+                return true;
+        for (size_t i = 0; i < keys.count; i++)
+                if (claim_judge(w->claim, keys.key[i]) == CLAIM_NEWER)
+                        return false;
+        return true;
+}
+
+static void name_owner(const struct work *w, const struct paths *p, char who[static RESERVATION_WHO])
+{
+        struct scsi_holder holder;
+
+        if (read_holder(p, &holder) != 0 || holder.key == 0)
+                text_copy(who, RESERVATION_WHO, "another machine, which has since released its reservation");
+        else if (claim_judge(w->claim, holder.key) == CLAIM_FOREIGN)
+                text_copy(who, RESERVATION_WHO, "a machine outside this cluster");
+        else
+                claim_name(holder.key, w->nodes, who, RESERVATION_WHO);
+}
+
+enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen,
+                                        char who[static RESERVATION_WHO])
+{
+        struct paths p;
+        struct scsi_keys keys;
+        char why[PATHS_WHY];
+        enum reservation_state state = RESERVATION_OURS;
+
+        if (paths_open(w->number, &p, why) != 0)
+                return RESERVATION_UNKNOWN;
+        if (read_keys(&p, &keys) != 0)
+                state = RESERVATION_UNKNOWN;
+        else if (!has(&keys, w->claim) || (p.count != *paths_seen && !register_late(w, &p, paths_seen)) ||
+                 settle(w, &p, &keys) == -EACCES)
+                state = RESERVATION_LOST;
+        if (state == RESERVATION_LOST) {
+                forget_all(&p, w->claim);
+                name_owner(w, &p, who);
+        }
+        paths_close(&p);
+        return state;
+}
+
+bool reservation_covers(dev_t device, dev_t other, uint64_t key)
+{
+        struct paths p, q;
+        struct scsi_keys keys;
+        char why[PATHS_WHY];
+        bool same = false;
+
+        if (paths_open(device, &p, why) != 0)
+                return false;
+        (void)paths_open(other, &q, why);
+        for (size_t i = 0; i < p.count; i++)
+                for (size_t k = 0; k < q.count; k++)
+                        same |= strcmp(p.name[i], q.name[k]) == 0;
+        same = same && read_keys(&p, &keys) == 0 && has(&keys, key);
+        paths_close(&p);
+        paths_close(&q);
+        return same;
+}
+
+void reservation_give(const struct work *w)
+{
+        struct paths p;
+        struct scsi_keys keys;
+        char why[PATHS_WHY];
+
+        if (paths_open(w->number, &p, why) != 0)
+                return;
+        /* CLEAR, below, removes the keys of all nodes. That is safe even if the next owner has just
+         * registered its key, because reservation_take() notices the loss and registers again. */
+        if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
+                tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
+                     w->device, w->owing);
+        else if (!w->owing[0] && change(&p, SCSI_CLEAR, w->claim, 0) != 0)
+                forget_all(&p, w->claim);
+        paths_close(&p);
+}

@@ -1,0 +1,168 @@
+/* The part of haven-mount that walks sysfs from a block device down to its SCSI paths. */
+#include "resource/mount/scsi_paths.h"
+
+#include "base/file.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+/* Maximum number of stacked devices to follow. A volume on a partition of a multipath device has four
+ * levels. */
+#define DEPTH     8
+#define WWID_SIZE 256
+
+struct search {
+        struct paths *paths;
+        char wwid[WWID_SIZE]; /* WWID of the disk that the first path leads to. */
+        bool multipath;       /* The device is, or lies on, a multipath device. */
+        char *why;
+};
+
+/* Gets the name of the i-th entry of DIRECTORY/WHICH/, or "" if there are no more. */
+static void entry_at(const char *directory, const char *which, size_t i, char name[static NAME_MAX + 1])
+{
+        char path[PATH_MAX];
+        struct dirent *e;
+
+        name[0] = '\0';
+        text_format(path, sizeof(path), "%s/%s", directory, which);
+        DIR *d = opendir(path);
+        while (d && (e = readdir(d)))
+                if (e->d_name[0] != '.' && i-- == 0) {
+                        text_copy(name, NAME_MAX + 1, e->d_name);
+                        break;
+                }
+        if (d)
+                closedir(d);
+}
+
+static size_t count_partitions(const char *directory)
+{
+        DIR *d = opendir(directory);
+        struct dirent *e;
+        size_t count = 0;
+        char path[PATH_MAX];
+
+        while (d && (e = readdir(d))) {
+                text_format(path, sizeof(path), "%s/%s/partition", directory, e->d_name);
+                count += e->d_name[0] != '.' && access(path, F_OK) == 0;
+        }
+        if (d)
+                closedir(d);
+        return count;
+}
+
+static int __attribute__((format(printf, 3, 4)))
+refuse(const struct search *s, int error, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(s->why, PATHS_WHY, format, args);
+        va_end(args);
+        return error;
+}
+
+static int take_disk(struct search *s, const char *directory, const char *name)
+{
+        struct paths *p = s->paths;
+        char path[PATH_MAX], wwid[WWID_SIZE] = "";
+
+        if (count_partitions(directory) > 1)
+                return refuse(
+                        s, -EMLINK,
+                        "%s has several partitions, but a SCSI reservation covers the whole disk; use a dedicated disk",
+                        name);
+        text_format(path, sizeof(path), "%s/device/wwid", directory);
+        (void)file_read(path, wwid, sizeof(wwid) - 1);
+        if (p->count > 0 && strcmp(wwid, s->wwid) != 0)
+                return refuse(
+                        s, -EMLINK,
+                        "the device spans several disks (including %s), but a SCSI reservation covers only one disk",
+                        name);
+        if (p->count > 0 && !wwid[0] && !s->multipath)
+                return refuse(s, -EMLINK,
+                              "%s and %s report no WWID, so haven cannot verify that they are the same disk",
+                              p->name[0], name);
+        if (p->count == PATHS_MAX)
+                return refuse(
+                        s, -E2BIG,
+                        "the device has more than 32 SCSI paths, which is the limit; %s is the first path over the limit",
+                        name);
+        text_copy(s->wwid, sizeof(s->wwid), wwid);
+        text_format(path, sizeof(path), "/dev/%s", name);
+        int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        if (fd == -1)
+                return 0; /* Skip a path that is down. */
+        text_copy(p->name[p->count], sizeof(p->name[0]), name);
+        p->fd[p->count++] = fd;
+        return 0;
+}
+
+/* Returns true if the sysfs `directory` belongs to a multipath device. multipathd marks its devices in the
+ * UUID. A multipath map that was made with dmsetup has no mark, but is the only type of map with request
+ * queues. */
+static bool is_multipath(const char *directory)
+{
+        char path[PATH_MAX], uuid[NAME_MAX];
+
+        text_format(path, sizeof(path), "%s/dm/uuid", directory);
+        ssize_t n = file_read(path, uuid, sizeof(uuid));
+        if (n < 0)
+                return false;
+        text_format(path, sizeof(path), "%s/mq", directory);
+        return (n >= 6 && strncmp(uuid, "mpath-", 6) == 0) || access(path, F_OK) == 0;
+}
+
+static int descend(struct search *s, const char *directory, int depth)
+{
+        char real[PATH_MAX], path[PATH_MAX], name[NAME_MAX + 1];
+        int error = 0;
+
+        if (depth == DEPTH || !realpath(directory, real))
+                return refuse(s, -ENODEV, "cannot find the physical disks that underlie %s", directory);
+        text_format(path, sizeof(path), "%s/partition", real);
+        if (access(path, F_OK) == 0)
+                *strrchr(real, '/') = '\0';
+        s->multipath |= is_multipath(real);
+        entry_at(real, "slaves", 0, name);
+        if (!name[0])
+                return take_disk(s, real, strrchr(real, '/') + 1);
+        for (size_t i = 0; name[0] && !error; entry_at(real, "slaves", ++i, name)) {
+                text_format(path, sizeof(path), "%s/slaves/%s", real, name);
+                error = descend(s, path, depth + 1);
+        }
+        return error;
+}
+
+int paths_open(dev_t device, struct paths *ret_paths, char why[static PATHS_WHY])
+{
+        struct search s = {.paths = ret_paths, .why = why};
+        char path[64];
+
+        ret_paths->count = 0;
+        why[0] = '\0';
+        snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
+        int error = descend(&s, path, 0);
+        if (!error && ret_paths->count == 0)
+                error = refuse(&s, -ENODEV, "%s", "none of the disk's SCSI devices (paths) can be opened");
+        if (error)
+                paths_close(ret_paths);
+        return error;
+}
+
+void paths_close(struct paths *p)
+{
+        while (p->count > 0)
+                close(p->fd[--p->count]);
+}

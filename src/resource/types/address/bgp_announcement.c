@@ -1,0 +1,340 @@
+/* Interprets the reports of the routing daemon for one address (resource/types/address/bgp_announcement.h).
+ *
+ * A node without an established session is ineligible for the group of a virtual IP. A node whose daemon
+ * cannot be queried, or has failed to export the route, is only less preferred. Its routing might work, and a
+ * fault that all nodes share must not prevent a failover. An anycast address never affects eligibility,
+ * because a node that does not announce the address simply gets no traffic. */
+#include "resource/types/address/bgp_announcement.h"
+
+#include "base/text.h"
+#include "base/problem/problem.h"
+#include "resource/types/address/bgp_daemon.h"
+#include "net/address/netlink/netlink.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* How long the daemon may take to export a route to an established session. */
+#define EXPORT_TIME span_s(5)
+
+/* Above these bits, an epoch's `n` counts the versions of the replicated state within its term. */
+#define EPOCH_AUTHOR_BITS 6
+
+struct bgp_announcement {
+        struct resource *r;
+        struct bgp_client client;
+        instant missing_since; /* Since when an established session has lacked the route, or INSTANT_NEVER. */
+        /* The daemon has failed to export the route. A standby cannot test that again, so the flag stays set
+         * until the route is exported or the readiness checks are repeated on request. */
+        bool unexported;
+        bool withheld; /* The route is queried only to confirm that it is not announced. */
+        bool logged;   /* The current announcement has been logged. */
+        uint32_t recheck;
+        char text[PROBLEM_TEXT_SIZE];
+};
+
+static const struct problem_type no_session = {
+        .code = "bgp-no-session",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 2,
+        .remedy = "start the routing daemon on that node, and check its sessions with 'birdc show protocols "
+                  "all' or \"vtysh -c 'show bgp summary'\"",
+};
+
+static const struct problem_type session_down = {
+        .code = "bgp-session-down",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .remedy = "check the router and the path to it; if clients do not depend on this session, list the "
+                  "other sessions in the setting 'bgp-sessions'",
+};
+
+static const struct problem_type status_unknown = {
+        .code = "bgp-status-unknown",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .unknown = true,
+        .remedy = "check that the routing daemon responds on that node, and that the settings 'bgp' and "
+                  "'bgp-socket' match it",
+};
+
+static const struct problem_type not_exported = {
+        .code = "bgp-not-exported",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "correct the routing daemon's configuration (see 'bgp' in haven.conf(5)), and then run 'haven clear GROUP' on that node",
+};
+
+static const struct problem_type not_withdrawn = {
+        .code = "bgp-not-withdrawn",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 5,
+        .remedy =
+                "make the routing daemon export only the addresses that haven has marked, instead of all addresses on lo (see 'bgp' in haven.conf(5))",
+};
+
+static const struct problem_type med_missing = {
+        .code = "bgp-med-missing",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 5,
+        .remedy =
+                "make the routing daemon export the route's metric as its MED (see 'bgp' in haven.conf(5)); otherwise the route of a failed node can outrank the route of the active node",
+};
+
+uint32_t bgp_med(enum bgp_daemon_kind daemon, struct engine_epoch epoch)
+{
+        /* The result fits in 31 bits. FRR ignores the metric of an address if it needs more than 20 bits. */
+        uint32_t terms = daemon == BGP_BIRD ? 20000 : 1000, versions = daemon == BGP_BIRD ? 100000 : 1000;
+
+        return (terms - epoch.term % terms) * versions - (epoch.n >> EPOCH_AUTHOR_BITS) % versions;
+}
+
+int bgp_remove_routes(const struct resource *r)
+{
+        struct netlink requests = {0};
+        int error = netlink_open(&requests);
+
+        if (!error)
+                error = netlink_route_flush(&requests, config_resource_ip(&r->config));
+        netlink_close(&requests);
+        return error;
+}
+
+static const char *daemon_name(const struct bgp_announcement *b)
+{
+        return config_bgp_daemon_name(config_resource_bgp(&b->r->config)->daemon);
+}
+
+static const char *family_name(const struct bgp_announcement *b)
+{
+        return b->client.ip.family == AF_INET ? "IPv4" : "IPv6";
+}
+
+/* Returns the sessions for the address's family, or NULL if their state is unknown. */
+static const struct bgp_sessions *sessions_of(const struct bgp_announcement *b)
+{
+        const struct bgp_report *report = bgp_daemon_report(&b->client);
+
+        return report && report->contact != BGP_CONTACT_ERROR ? &report->sessions[bgp_family(&b->client.ip)]
+                                                              : NULL;
+}
+
+static bool has_session(const struct bgp_announcement *b)
+{
+        return sessions_of(b) && sessions_of(b)->up[0];
+}
+
+static bool is_exported(const struct bgp_announcement *b)
+{
+        return b->client.route != BGP_ROUTE_UNKNOWN && b->client.route != BGP_ROUTE_MISSING;
+}
+
+static void describe_sessions(const struct bgp_announcement *b, char *text, size_t size)
+{
+        const struct bgp_report *report = bgp_daemon_report(&b->client);
+        const struct bgp_sessions *s = sessions_of(b);
+
+        if (!report)
+                text_format(text, size, "%s has not been queried yet", daemon_name(b));
+        else if (report->contact != BGP_CONTACT_OK)
+                text_copy(text, size, report->cause);
+        else if (s->up[0])
+                text_format(text, size, "established BGP sessions: %s", s->up);
+        else if (s->down[0])
+                text_format(text, size, "%s has no established BGP session for %s (down: %s)", daemon_name(b),
+                            family_name(b), s->down);
+        else
+                text_format(text, size, "%s has no BGP session for %s%s", daemon_name(b), family_name(b),
+                            config_resource_bgp(&b->r->config)->sessions[0]
+                                    ? " that is listed in 'bgp-sessions'"
+                                    : "");
+}
+
+const char *bgp_announcement_text(struct bgp_announcement *b)
+{
+        const struct bgp_client *c = &b->client;
+        char sessions[PROBLEM_TEXT_SIZE], state[96];
+
+        describe_sessions(b, sessions, sizeof(sessions));
+        if (b->withheld)
+                text_format(state, sizeof(state), "%s the health checks of the group pass",
+                            is_exported(b) ? "announced, although that must wait until"
+                                           : "not announced until");
+        else if (c->route == BGP_ROUTE_NO_MED)
+                text_format(state, sizeof(state), "announced by %s without the MED %u", daemon_name(b),
+                            c->med);
+        else if (is_exported(b))
+                text_format(state, sizeof(state), "announced by %s with MED %u%s", daemon_name(b), c->med,
+                            c->route == BGP_ROUTE_PARTLY ? ", but not in all sessions" : "");
+        else if (c->med && (!sessions_of(b) || (has_session(b) && c->route == BGP_ROUTE_UNKNOWN)))
+                text_copy(state, sizeof(state), "announcement not confirmed");
+        else if (c->med && has_session(b))
+                text_format(state, sizeof(state), "not announced: %s does not export the route",
+                            daemon_name(b));
+        else
+                text_copy(state, sizeof(state), "not announced");
+        text_format(b->text, sizeof(b->text), "%s; %s", state, sessions);
+        return b->text;
+}
+
+static void track_export(struct bgp_announcement *b, instant now)
+{
+        bool missing = b->client.route == BGP_ROUTE_MISSING && has_session(b) && !b->withheld;
+
+        b->missing_since = missing ? instant_min(b->missing_since, now) : INSTANT_NEVER;
+        if (is_exported(b))
+                b->unexported = false;
+        else
+                b->logged = false;
+        if (!missing)
+                return;
+        instant due = instant_add(b->missing_since, EXPORT_TIME);
+        if (instant_reached(now, due))
+                b->unexported = true;
+        else
+                loop_timer_set(b->client.changed, span_between(now, due));
+}
+
+/* Finds the next event to report to the group. Returns false if there is none. */
+static bool next_event(struct bgp_announcement *b, enum resource_event *ret_event)
+{
+        const struct resource *r = b->r;
+        bool counts = r->config.kind == RESOURCE_ADDRESS;
+        bool lesser = counts && (!sessions_of(b) || b->unexported);
+        bool unfit = counts && sessions_of(b) && !has_session(b);
+
+        /* A change for the worse comes first, so that the node never looks better than it is. */
+        if (unfit && !r->unfit)
+                *ret_event = RESOURCE_EV_UNFIT;
+        else if (lesser != r->lesser)
+                *ret_event = lesser ? RESOURCE_EV_LESSER : RESOURCE_EV_EQUAL;
+        else if (unfit != r->unfit)
+                *ret_event = RESOURCE_EV_FIT;
+        else if (is_exported(b) && !b->withheld && !b->logged)
+                *ret_event = RESOURCE_EV_NOTE;
+        else
+                return false;
+        return true;
+}
+
+/* Reports at most one event, because the group's reaction can free the resource. */
+static void on_changed(void *user)
+{
+        struct bgp_announcement *b = user;
+        enum resource_event event;
+        char text[PROBLEM_TEXT_SIZE];
+
+        track_export(b, instant_now());
+        if (!bgp_daemon_report(&b->client) || !next_event(b, &event))
+                return;
+        b->logged |= event == RESOURCE_EV_NOTE;
+        if (event == RESOURCE_EV_NOTE)
+                text_format(text, sizeof(text), "is %s", bgp_announcement_text(b));
+        else if (event == RESOURCE_EV_LESSER && sessions_of(b))
+                text_format(text, sizeof(text), "%s does not export the route", daemon_name(b));
+        else
+                describe_sessions(b, text, sizeof(text));
+        loop_timer_set_next(b->client.changed);
+        resource_say(b->r, event, "%s", text);
+}
+
+int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_announcement)
+{
+        struct bgp_announcement *b = malloc(sizeof(*b));
+
+        if (!b)
+                return -ENOMEM;
+        *b = (struct bgp_announcement){
+                .r = r, .client.ip = *config_resource_ip(&r->config), .missing_since = INSTANT_NEVER};
+        b->client.changed = loop_timer_new(r->world->setup.loop, on_changed, b);
+        int error = b->client.changed
+                            ? bgp_daemon_attach(r->world, config_resource_bgp(&r->config), &b->client)
+                            : -ENOMEM;
+        if (error) {
+                bgp_announcement_free(b);
+                return error;
+        }
+        *ret_announcement = b;
+        return 0;
+}
+
+void bgp_announcement_free(struct bgp_announcement *b)
+{
+        if (!b)
+                return;
+        bgp_daemon_detach(&b->client);
+        loop_timer_free(b->client.changed);
+        free(b);
+}
+
+int bgp_announcement_renew(struct bgp_announcement *b, const struct config_bgp *config)
+{
+        struct config_resource *own = &b->r->config;
+        int error = bgp_daemon_attach(b->r->world, config, &b->client);
+
+        if (!error)
+                *(own->kind == RESOURCE_ANYCAST ? &own->anycast.bgp : &own->address.bgp) = *config;
+        return error;
+}
+
+void bgp_announcement_expect(struct bgp_announcement *b, uint32_t med)
+{
+        b->withheld = false;
+        bgp_daemon_expect(&b->client, med);
+}
+
+void bgp_announcement_withhold(struct bgp_announcement *b)
+{
+        b->withheld = true;
+        bgp_daemon_expect(&b->client, BGP_METRIC_WITHHELD);
+}
+
+/* Raises the problems of the daemon and its sessions, which all addresses of one family share. */
+static void raise_sessions(const struct bgp_announcement *b, const struct problem_sink *to)
+{
+        const struct bgp_sessions *s = sessions_of(b);
+        char object[PROBLEM_OBJECT_SIZE], cause[PROBLEM_TEXT_SIZE];
+        struct problem_sink about = *to;
+
+        text_format(object, sizeof(object), "bgp %s", family_name(b));
+        about.group = "";
+        about.object = object;
+        describe_sessions(b, cause, sizeof(cause));
+        if (!s) {
+                problem_raise(&about, &status_unknown, "%s", cause);
+        } else if (!s->up[0]) {
+                struct problem *p = problem_raise(&about, &no_session, "%s", cause);
+                if (b->client.med && b->r->config.kind == RESOURCE_ADDRESS)
+                        p->severity = SEVERITY_SERVICE_DOWN;
+        } else if (s->down[0]) {
+                problem_raise(&about, &session_down, "BGP sessions of %s are down: %s", daemon_name(b),
+                              s->down);
+        }
+}
+
+void bgp_announcement_readiness(struct bgp_announcement *b, const struct problem_sink *to)
+{
+        bool missing = b->client.route == BGP_ROUTE_MISSING && !b->withheld;
+
+        if (b->recheck != to->recheck && b->unexported && !missing) {
+                b->unexported = false;
+                loop_timer_set_next(b->client.changed);
+        }
+        b->recheck = to->recheck;
+        raise_sessions(b, to);
+        if (b->unexported) {
+                struct problem *p =
+                        problem_raise(to, &not_exported, "%s %s the route to any established BGP session%s",
+                                      daemon_name(b), missing ? "does not export" : "did not export",
+                                      missing ? "" : " when this node last had the address");
+                if (missing && b->r->config.kind == RESOURCE_ADDRESS)
+                        p->severity = SEVERITY_SERVICE_DOWN;
+        }
+        if (b->withheld && is_exported(b))
+                problem_raise(to, &not_withdrawn,
+                              "%s exports the route, although the group's health checks have not passed",
+                              daemon_name(b));
+        if (b->client.route == BGP_ROUTE_NO_MED && b->r->config.kind == RESOURCE_ADDRESS)
+                problem_raise(to, &med_missing, "%s exports the route without the MED %u", daemon_name(b),
+                              b->client.med);
+}

@@ -1,0 +1,250 @@
+/* Runs haven-bgp for each routing daemon, and distributes its reports (resource/types/address/bgp_daemon.h).
+ *
+ * haven-bgp exits as soon as the daemon's state differs from the last report. That report is therefore current
+ * for as long as haven-bgp is running. */
+#include "resource/types/address/bgp_daemon.h"
+
+#include "base/text.h"
+#include "resource/engine/exec/program.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The delay before the next run. It lets all addresses of a group start before the daemon is queried. */
+#define DELAY       span_ms(10)
+#define DELAY_ERROR span_s(1)
+#define FIXED_ARGS  5
+#define ARG_SIZE    (IP_TEXT + 12)
+
+struct bgp_daemon {
+        struct resource_world *world;
+        struct bgp_daemon *next;
+        struct config_bgp config;
+        struct bgp_client *clients;
+        struct loop_timer *timer;
+        struct action *action;
+        bool outdated;      /* The expected announcements have changed since `action` was started. */
+        bool helper_failed; /* The last run of haven-bgp produced no report. */
+        bool has_report;
+        struct bgp_report report;
+};
+
+static void daemon_free(struct bgp_daemon *d)
+{
+        struct bgp_daemon **link = &d->world->bgp_daemons;
+
+        assert(!d->clients);
+        while (*link != d)
+                link = &(*link)->next;
+        *link = d->next;
+        if (d->action)
+                action_kill(d->action);
+        action_free(d->action);
+        loop_timer_free(d->timer);
+        free(d);
+}
+
+static size_t count_expected(const struct bgp_daemon *d)
+{
+        size_t count = 0;
+
+        for (const struct bgp_client *c = d->clients; c; c = c->next)
+                count += c->med != 0;
+        return count;
+}
+
+static void publish(struct bgp_daemon *d, const struct bgp_report *report)
+{
+        bool changed = !d->has_report || bgp_report_hash(report) != bgp_report_hash(&d->report);
+        const char *next = report->routes;
+
+        d->report = *report;
+        d->has_report = true;
+        for (struct bgp_client *c = d->clients; c; c = c->next) {
+                enum bgp_route route = c->med && *next ? (enum bgp_route) * next++ : BGP_ROUTE_UNKNOWN;
+                if (changed || route != c->route)
+                        loop_timer_set_next(c->changed);
+                c->route = route;
+        }
+        loop_timer_set(d->timer, report->contact == BGP_CONTACT_ERROR ? DELAY_ERROR : DELAY);
+}
+
+/* Repeats a failed run once before reporting it, because an unknown state can make the group move. */
+static void fail(struct bgp_daemon *d, const char *what, const char *why)
+{
+        struct bgp_report report;
+
+        if (!d->helper_failed) {
+                d->helper_failed = true;
+                loop_timer_set(d->timer, DELAY_ERROR);
+                return;
+        }
+        bgp_report_fail(&report, BGP_CONTACT_ERROR, "haven-bgp %s: %s", what, why);
+        publish(d, &report);
+}
+
+static void on_done(void *user, const struct action_result *result)
+{
+        struct bgp_daemon *d = user;
+        struct bgp_report report;
+
+        d->action = NULL;
+        if (d->outdated) {
+                loop_timer_set(d->timer, DELAY);
+        } else if (!action_succeeded(result)) {
+                fail(d, "failed", result->text);
+        } else if (!bgp_report_parse(result->output, &report) ||
+                   (report.contact == BGP_CONTACT_OK && strlen(report.routes) != count_expected(d))) {
+                fail(d, "printed an invalid report", "if haven was upgraded, run 'haven restart'");
+        } else {
+                d->helper_failed = false;
+                publish(d, &report);
+        }
+}
+
+/* Returns true if an address has no result yet, so that haven-bgp must report even an unchanged state. */
+static bool needs_report(const struct bgp_daemon *d)
+{
+        for (const struct bgp_client *c = d->clients; d->report.contact == BGP_CONTACT_OK && c; c = c->next)
+                if (c->med && c->route == BGP_ROUTE_UNKNOWN)
+                        return true;
+        return !d->has_report;
+}
+
+/* Starts haven-bgp. `argv` and `routes` have space for all expected announcements. */
+static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ARG_SIZE])
+{
+        char path[PROGRAM_PATH], hash[12], ip[IP_TEXT];
+        /* The last query can begin after one full pause, and can then wait for a reply. */
+        const struct action_want want = {.argv = argv,
+                                         .env = (char *[]){"LC_ALL=C", NULL},
+                                         .cgroup = "",
+                                         .timeout = span_add(span_times(BGP_WATCH, 3), BGP_REPLY)};
+        size_t n = 0;
+
+        if (!program_find_helper(&d->world->setup, "haven-bgp", path))
+                return -ENOENT;
+        text_format(hash, sizeof(hash), "%u", needs_report(d) ? 0 : bgp_report_hash(&d->report));
+        argv[n++] = path;
+        argv[n++] = d->config.daemon == BGP_BIRD ? "bird" : "frr";
+        argv[n++] = (char *)config_bgp_socket(&d->config);
+        argv[n++] = d->config.sessions;
+        argv[n++] = hash;
+        for (const struct bgp_client *c = d->clients; c; c = c->next)
+                if (c->med) {
+                        text_format(*routes, ARG_SIZE, "%s=%u", ip_format(&c->ip, ip), c->med);
+                        argv[n++] = *routes++;
+                }
+        return action_run(d->world->setup.loop, &want, on_done, d, &d->action);
+}
+
+static void on_time(void *user)
+{
+        struct bgp_daemon *d = user;
+
+        assert(!d->action);
+        if (!d->clients) {
+                daemon_free(d);
+                return;
+        }
+        size_t count = count_expected(d);
+        char **argv = calloc(FIXED_ARGS + count + 1, sizeof(*argv));
+        char(*routes)[ARG_SIZE] = calloc(count + 1, ARG_SIZE);
+        int error = argv && routes ? start_helper(d, argv, routes) : -ENOMEM;
+
+        free(argv);
+        free(routes);
+        d->outdated = false;
+        if (error)
+                fail(d, "cannot be started", strerror(-error));
+}
+
+/* Replaces a running haven-bgp, because its arguments are outdated. Without one, the timer is already set. */
+static void restart(struct bgp_daemon *d)
+{
+        if (d->action && !d->outdated)
+                action_kill(d->action);
+        d->outdated = true;
+}
+
+static struct bgp_daemon *find_or_add(struct resource_world *world, const struct config_bgp *config)
+{
+        struct bgp_daemon *d;
+
+        for (d = world->bgp_daemons; d; d = d->next)
+                if (d->config.daemon == config->daemon && strcmp(d->config.sessions, config->sessions) == 0 &&
+                    strcmp(config_bgp_socket(&d->config), config_bgp_socket(config)) == 0)
+                        return d;
+        d = calloc(1, sizeof(*d));
+        if (d)
+                d->timer = loop_timer_new(world->setup.loop, on_time, d);
+        if (!d || !d->timer) {
+                free(d);
+                return NULL;
+        }
+        d->world = world;
+        d->config = *config;
+        d->next = world->bgp_daemons;
+        world->bgp_daemons = d;
+        loop_timer_set_next(d->timer);
+        return d;
+}
+
+int bgp_daemon_attach(struct resource_world *world, const struct config_bgp *config, struct bgp_client *c)
+{
+        struct bgp_daemon *d = find_or_add(world, config);
+
+        if (!d)
+                return -ENOMEM;
+        if (d == c->daemon)
+                return 0;
+        bgp_daemon_detach(c);
+        c->daemon = d;
+        c->next = d->clients;
+        c->route = BGP_ROUTE_UNKNOWN;
+        d->clients = c;
+        if (c->med)
+                restart(d);
+        loop_timer_set_next(c->changed);
+        return 0;
+}
+
+void bgp_daemon_detach(struct bgp_client *c)
+{
+        struct bgp_daemon *d = c->daemon;
+
+        if (!d)
+                return;
+        struct bgp_client **link = &d->clients;
+        while (*link != c)
+                link = &(*link)->next;
+        *link = c->next;
+        c->daemon = NULL;
+        if (c->med || !d->clients)
+                restart(d);
+}
+
+void bgp_daemon_expect(struct bgp_client *c, uint32_t med)
+{
+        if (c->med == med)
+                return;
+        c->med = med;
+        c->route = BGP_ROUTE_UNKNOWN;
+        restart(c->daemon);
+        loop_timer_set_next(c->changed);
+}
+
+const struct bgp_report *bgp_daemon_report(const struct bgp_client *c)
+{
+        return c->daemon->has_report ? &c->daemon->report : NULL;
+}
+
+void bgp_daemons_free(struct resource_world *world)
+{
+        for (struct bgp_daemon *d = world->bgp_daemons, *next; d; d = next) {
+                next = d->next;
+                daemon_free(d);
+        }
+}

@@ -1,0 +1,223 @@
+/* Defines the problems of databases and DRBD devices, and derives them from the reports of this node's
+ * haven-data. */
+#include "resource/types/database/replica_health.h"
+
+#include "base/text.h"
+#include "base/problem/problem.h"
+
+/* A report counts as outdated after this time. haven-data normally reports every second, and every 10 s while
+ * the server keeps failing. */
+#define STALE_AFTER span_s(15)
+/* The server is reported as failing only after its failures have continued for this long. The transient
+ * failures during a switchover end sooner. */
+#define FAILING_AFTER span_s(15)
+
+static const struct problem_type state_unknown = {
+        .code = "data-state-unknown",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 20,
+        .unknown = true,
+        .remedy = "look for a hung disk or a stopped haven-data process on that node, and read havend's log",
+};
+
+static const struct problem_type server_failing = {
+        .code = "data-server-failing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "fix the reported error; for details, read the logs of havend, the database server and the kernel on that node. haven keeps retrying, except in maintenance mode",
+};
+
+static const struct problem_type disk_full = {
+        .code = "data-disk-full",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "free at least 64 MB on the file systems of the data directory and its log",
+};
+
+static const struct problem_type unsafe_commits = {
+        .code = "data-unsafe-commits",
+        .severity = SEVERITY_WARNING,
+        .remedy = "set synchronous_commit = on for the listed roles, databases and extensions",
+};
+
+static const struct problem_type archive_failing = {
+        .code = "data-archive-failing",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .remedy = "repair archive_command or its destination on that node",
+};
+
+static const struct problem_type tables_unprotected = {
+        .code = "data-tables-unprotected",
+        .severity = SEVERITY_WARNING,
+        .remedy = "if the rows of these tables must survive a failover, run ALTER TABLE with SET "
+                  "LOGGED (PostgreSQL) or ENGINE=InnoDB (MariaDB)",
+};
+
+static const struct problem_type changes_filtered = {
+        .code = "data-changes-filtered",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "delete binlog_do_db and binlog_ignore_db from the MariaDB option files; then restart the group with 'haven stop GROUP' and 'haven start GROUP'",
+};
+
+static const struct problem_type indexes_invalid = {
+        .code = "data-indexes-invalid",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy =
+                "rebuild the affected indexes with REINDEX on the primary; to keep collation versions from differing, use the same operating system release on all nodes",
+};
+
+static const struct problem_type external_replica = {
+        .code = "data-external-replica",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "set rpl_semi_sync_slave_enabled = 0 on the external replica, and restart its replication",
+};
+
+static const struct problem_type config_invalid = {
+        .code = "data-config-invalid",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 5,
+        .remedy = "correct the database server's configuration on that node",
+};
+
+static const struct problem_type promotion_blocked = {
+        .code = "data-promotion-blocked",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy =
+                "on that node, correct the reported fault in the database server's configuration or files; restart the server only if the error message asks for a restart",
+};
+
+static const struct problem_type settings_differ = {
+        .code = "data-settings-differ",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 20,
+        .remedy =
+                "use the same database configuration and extensions on all nodes, and reload the database servers",
+};
+
+static const struct problem_type restart_pending = {
+        .code = "data-restart-pending",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .remedy =
+                "run 'haven database restart GROUP', which restarts the replicas, switches over to one of them, and then restarts the former primary",
+};
+
+static const struct problem_type replay_paused = {
+        .code = "data-replay-paused",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy =
+                "run 'haven database resume GROUP' when the pause is no longer needed, for example after a backup",
+};
+
+static const struct problem_type slot_stale = {
+        .code = "data-slot-stale",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .remedy =
+                "restart the slot's consumer; if the slot is invalid or no longer needed, run SELECT pg_drop_replication_slot('NAME') on that node",
+};
+
+static const struct problem_type slot_missing = {
+        .code = "data-slot-missing",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .remedy =
+                "for a physical slot, raise max_replication_slots. For a logical slot, enable the slot's failover option and sync_replication_slots (PostgreSQL 17 or later), or create the slot again after each failover",
+};
+
+static const struct problem_type connection_refused = {
+        .code = "data-connection-refused",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "fix the error that is shown as the cause (the kernel log has DRBD's own message); haven then reconnects automatically",
+};
+
+static const struct problem_type *const warning_types[DATA_WARNINGS] = {
+        [DATA_WARN_COMMITS] = &unsafe_commits,     [DATA_WARN_ARCHIVE] = &archive_failing,
+        [DATA_WARN_TABLES] = &tables_unprotected,  [DATA_WARN_FILTER] = &changes_filtered,
+        [DATA_WARN_INDEXES] = &indexes_invalid,    [DATA_WARN_EXTERNAL] = &external_replica,
+        [DATA_WARN_CONFIG] = &config_invalid,      [DATA_WARN_PROMOTION] = &promotion_blocked,
+        [DATA_WARN_DIFFERENT] = &settings_differ,  [DATA_WARN_RESTART] = &restart_pending,
+        [DATA_WARN_PAUSED] = &replay_paused,       [DATA_WARN_SLOTS_STALE] = &slot_stale,
+        [DATA_WARN_SLOTS_MISSING] = &slot_missing, [DATA_WARN_REFUSED] = &connection_refused,
+};
+
+static bool is_serving(const struct data_is *is)
+{
+        return is->role == DATA_ROLE_LEADER || is->role == DATA_ROLE_FOLLOWER;
+}
+
+/* Records the time of the report, and tracks whether the server keeps failing. A server that cannot start
+ * alternates between "starting" and "failed", so a report of "starting" does not end a series of failures.
+ * The series ends when the server works or is meant to be down, or when no failure has been reported for
+ * STALE_AFTER. */
+void copy_health_update(struct copy_health *h, const struct data_want *want, const struct data_is *is)
+{
+        bool stays_down = is->role == DATA_ROLE_DOWN && want->alone;
+
+        h->reported = instant_now();
+        if (!is->answers_unknown || !is_serving(is))
+                h->unasked = (instant){0};
+        else if (h->unasked.us == 0)
+                h->unasked = h->reported;
+        if (want->goal != DATA_DOWN && (is->role == DATA_ROLE_FAILED || stays_down)) {
+                if (h->first_failed.us == 0)
+                        h->first_failed = h->reported;
+                h->last_failed = h->reported;
+                text_copy(h->failure, sizeof(h->failure), is->text);
+        } else if (want->goal == DATA_DOWN || is_serving(is) ||
+                   instant_reached(h->reported, instant_add(h->last_failed, STALE_AFTER))) {
+                h->first_failed = h->last_failed = (instant){0};
+        }
+}
+
+static bool primary_is_offline(const struct resource *r, const struct data_want *want)
+{
+        const struct engine_setup *setup = &r->world->setup;
+
+        return want->owner != DATA_NOBODY && want->owner != setup->self && setup->is_silent &&
+               setup->is_silent(setup->user, want->owner);
+}
+
+void copy_problems(struct copy_health *h, const struct resource *r, const struct data_want *want,
+                   const struct problem_sink *to)
+{
+        const struct copy_view *view = resource_copy(r);
+        bool is_replica = want->goal != DATA_LEAD;
+
+        if (h->reported.us == 0)
+                h->reported = to->now;
+        if (!view->heard || instant_reached(to->now, instant_add(h->reported, STALE_AFTER))) {
+                problem_raise(to, &state_unknown,
+                              "the haven-data process, which manages the replicated data on this node, %s",
+                              view->heard ? "has stopped reporting" : "has not reported yet")
+                        ->disqualifies = is_replica;
+                return;
+        }
+        if (h->unasked.us != 0 && !view->unresponsive &&
+            instant_reached(to->now, instant_add(h->unasked, STALE_AFTER)))
+                problem_set_remedy(
+                        problem_raise(
+                                to, &state_unknown,
+                                "haven cannot query the running database server, and so cannot manage its replication"),
+                        "check the server's load, its free connection slots and its Unix socket");
+        if (view->is.full) {
+                problem_raise(to, &disk_full, "the disk that holds %s or its log is almost full",
+                              config_copy_path(&r->config));
+        } else if (h->first_failed.us != 0 && !primary_is_offline(r, want)) {
+                struct problem *p = problem_raise(to, &server_failing, "%s",
+                                                  h->failure[0] ? h->failure : "the server has failed");
+                p->confirmed = instant_reached(h->last_failed, instant_add(h->first_failed, FAILING_AFTER));
+                p->disqualifies = is_replica;
+        }
+        for (int i = 0; i < DATA_WARNINGS && is_serving(&view->is); i++)
+                if (view->is.warning[i][0])
+                        problem_raise(to, warning_types[i], "%s", view->is.warning[i]);
+}

@@ -1,0 +1,31 @@
+/* Lets the target replica of a switchover catch up while the primary is still serving.
+ *
+ * The target node reports that it is ready to take over only when haven-data has seen the replica apply
+ * changes without much lag. If the replica does not catch up in time, the target node declines the group
+ * (rule 16), which cancels the switchover. Until the replica has caught up, a failover then chooses this node
+ * only if no better node is available. The exception is a group that no other node can run: its switchover
+ * continues although the replica is lagging. */
+#pragma once
+
+#include "resource/types/database/database.h"
+#include "resource/engine/resource_ops.h"
+
+/* Initialize this struct with zeros. */
+struct copy_switchover {
+        struct epoch epoch; /* The epoch of the switchover to this node, if there is one. */
+        instant since;
+        bool caught_up; /* The replica has caught up, or the switchover proceeds regardless. */
+        bool delays;    /* The primary is waiting for this node. */
+};
+
+void copy_switchover_place(struct copy_switchover *s, const struct copy_placement *placement);
+/* Returns true if a switchover to this node is waiting for the replica to catch up, so that the old primary
+ * must keep serving. See `catches_up` in struct kind. */
+bool copy_switchover_delays(struct copy_switchover *s);
+/* Checks whether the replica has caught up or has run out of time. Call this function after each report from
+ * haven-data, and twice a second. Afterward, the caller must send RESOURCE_EV_COPY, so that a group that is
+ * waiting for the replica checks again. */
+void copy_switchover_step(struct copy_switchover *s, struct resource *r,
+                          const struct copy_placement *placement);
+/* Raises the problem of a lagging replica. See `readiness` in struct kind. */
+void copy_switchover_problems(const struct resource *r, const struct problem_sink *to);

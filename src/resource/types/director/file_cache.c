@@ -1,0 +1,99 @@
+/* Saves copies of valid ldirectord files in the run directory, and rebuilds a director's plan from those
+ * copies. */
+#include "resource/types/director/file_cache.h"
+
+#include "base/file.h"
+#include "state/paths.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Returns the path of a saved file, or NULL if the path is too long. The first line of a saved file is a
+ * comment with the path of the original. */
+static const char *kept_path(const struct resource *r, size_t number, char path[static PATH_SIZE])
+{
+        int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->world->setup.run_dir, r->group,
+                         r->config.name, number);
+
+        return n < PATH_SIZE ? path : NULL;
+}
+
+static int keep_text(const struct plan_file *f, const char *to)
+{
+        char *whole;
+        int n = asprintf(&whole, "# %s\n%s", f->path, f->text);
+
+        if (n < 0)
+                return -ENOMEM;
+        int error = file_replace(to, whole, (size_t)n, 0600);
+        free(whole);
+        return error;
+}
+
+void director_keep(const struct resource *r, struct plan *p)
+{
+        size_t left = PLAN_TEXT_MAX;
+        char path[PATH_SIZE];
+
+        for (size_t i = 0; i < p->file_count; i++) {
+                struct plan_file *f = &p->file[i];
+                size_t size = f->text ? strlen(f->text) : SIZE_MAX;
+                if (kept_path(r, i, path) && (size > left || keep_text(f, path) < 0))
+                        unlink(path);
+                left -= size > left ? 0 : size;
+                free(f->text);
+                f->text = NULL;
+        }
+}
+
+static bool is_kept(const char *path, const char *of_path)
+{
+        char line[PATH_SIZE + 4] = "";
+        FILE *file = fopen(path, "re");
+
+        if (file && !fgets(line, sizeof(line), file))
+                line[0] = '\0';
+        if (file)
+                fclose(file);
+        line[strcspn(line, "\n")] = '\0';
+        return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
+}
+
+/* Builds a plan from the saved copies, and then puts the paths of the original files into its file list, so
+ * that the originals are the ones monitored for changes. */
+bool director_take_kept(const struct resource *r, const struct config_director *config, struct plan *plan)
+{
+        struct config_director before = *config;
+        char path[PATH_SIZE], why[PLAN_WHY];
+        struct plan kept = {0};
+        size_t count = plan->file_count, n = 0;
+        bool good = count > 0;
+
+        before.made = NULL;
+        before.ldirectord = calloc(count + 1, sizeof(*before.ldirectord));
+        for (; before.ldirectord && good && n < count; n += good) {
+                good = kept_path(r, n, path) && is_kept(path, plan->file[n].path);
+                before.ldirectord[n] = good ? strdup(path) : NULL;
+                good = before.ldirectord[n] != NULL;
+        }
+        good = before.ldirectord && good && plan_take(&before, &kept, why) == 0 && kept.file_count == count;
+        for (size_t i = 0; i < n; i++)
+                free(before.ldirectord[i]);
+        free(before.ldirectord);
+        if (!good) {
+                plan_free(&kept);
+                return false;
+        }
+        for (size_t i = 0; i < count; i++) {
+                struct plan_file was = kept.file[i];
+                kept.file[i] = plan->file[i];
+                kept.file[i].autoreload = was.autoreload;
+                plan->file[i] = was;
+        }
+        plan_free(plan);
+        *plan = kept;
+        return true;
+}

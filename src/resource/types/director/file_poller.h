@@ -1,0 +1,31 @@
+/* Checks a director's ldirectord files for changes, and reads them if one has changed. The work runs in a
+ * worker thread, so that a hung disk cannot delay heartbeats. */
+#pragma once
+
+#include "resource/director/plan.h"
+
+#include <uv.h>
+
+struct director_look;
+
+struct looked {
+        /* The files that were passed to director_look_at(), each marked as changed or unchanged. Only the
+         * file list of this plan is used. */
+        struct plan files;
+        /* True if the files were read, because one had changed or because the caller asked for it. The fields
+         * below are valid only in that case. */
+        bool read;
+        struct plan plan;   /* The plan that plan_put_files() built from all files. */
+        int error;          /* The return value of plan_put_files(). */
+        char why[PLAN_WHY]; /* The error message of plan_put_files(). */
+};
+
+/* Starts the worker thread. `on_looked` runs in the event loop, and may take ownership of the plan. Returns 0
+ * or a negative errno. */
+int director_look_new(uv_loop_t *loop, void (*on_looked)(void *user, struct looked *l), void *user,
+                      struct director_look **ret_look);
+/* Frees the worker without waiting for a check in progress. */
+void director_look_free(struct director_look *look);
+/* Starts a check, unless one is already in progress. With `read`, the files are read even if none has
+ * changed. */
+void director_look_at(struct director_look *look, const struct plan_file *file, size_t count, bool read);

@@ -1,0 +1,23 @@
+/* The parts that are specific to the resource type `filesystem`. haven-mount (src/resource/mount) is called like an
+ * OCF agent, so resource/types/ocf/ocf.c implements the rest. */
+#pragma once
+
+#include "resource/agent/agent.h"
+#include "resource/engine/exec/program.h"
+
+/* Returns the environment for a call of haven-mount, or NULL if memory runs out. The caller frees it with
+ * strings_free(). */
+char **filesystem_environment(const struct program *p, const struct agent_call *call);
+/* Logs the events ("haven-event:" lines) in the helper's output. Call this function before reporting the
+ * result of the action, because that report can free `p`. */
+void filesystem_tell(struct program *p, const struct action_result *result);
+/* Sets the status text of a mounted file system to the helper's "haven-state:" line, which says how the file
+ * system is protected. */
+void filesystem_show(struct program *p, const struct action_result *result);
+/* Returns true if haven-mount is running fsck, and then sets the status text to the progress of fsck. The
+ * caller uses this to exempt fsck from the start timeout. */
+bool filesystem_is_checked(struct program *p);
+/* Returns true if the file system's disk has been written to since the last call. `written` holds the disk's
+ * count of written sectors between calls. The caller uses this to extend the stop timeout for as long as an
+ * unmount is still flushing cached data. */
+bool filesystem_is_written(struct program *p, uint64_t *written);

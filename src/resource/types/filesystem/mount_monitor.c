@@ -1,0 +1,132 @@
+/* Detects manual mounts of a shared disk on a standby node. Two machines that write to one file system
+ * destroy it, and such a mount also makes the next failover to this node fail. The kernel signals changes of
+ * the mount table, and reading the table accesses no disk that could hang. */
+#include "resource/types/filesystem/mount_monitor.h"
+
+#include "base/system/mount_visibility.h"
+#include "base/handle.h"
+#include "base/text.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MOUNTS "/proc/self/mountinfo"
+/* The delay between a change of the mount table and reading the table. It batches changes, which are frequent
+ * on a machine with containers. */
+#define PAUSE span_s(1)
+
+struct mounted {
+        struct resource *r;
+        int fd;
+        /* The resource existed when this haven-core started, so it might never have been probed. */
+        bool inherited;
+        struct loop_watch *watch;
+        struct loop_timer *pause;
+};
+
+/* Writes the mount point of the device to `point`, or "" if it is not mounted. Also records whether that
+ * mount is read-only. */
+static void find(struct resource *r, char *point, size_t size)
+{
+        struct mount_table t;
+        struct stat st;
+
+        point[0] = '\0';
+        if (stat(r->config.filesystem.device, &st) == -1 || !S_ISBLK(st.st_mode) ||
+            mount_table_read(MOUNTS, &t) != 0)
+                return;
+        const struct mount_entry *e = mount_of(&t, st.st_rdev);
+        if (e)
+                text_copy(point, size, e->point);
+        r->stray_is_harmless = e && text_has_word(e->super, "ro");
+        mount_table_free(&t);
+}
+
+static bool is_configured(const struct config *c, const char *point)
+{
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM &&
+                            strcmp(c->group[g].resource[i].name, point) == 0)
+                                return true;
+        return false;
+}
+
+/* Makes this node ineligible if mounting the file system would hide another mount below its mount point.
+ * haven-mount refuses such a mount, and the cluster must know that before the active node stops the group for
+ * a switchover. File systems that haven itself manages are ignored, because in a valid configuration they are
+ * unmounted before this one is mounted. */
+static void check_mount_point(struct resource *r)
+{
+        struct mount_table t;
+
+        if (r->config.kind != RESOURCE_FILESYSTEM || mount_table_read(MOUNTS, &t) != 0)
+                return;
+        const struct mount_entry *below =
+                cover_visible_at(&t, r->config.name) ? NULL : cover_visible_below(&t, r->config.name);
+        if (below && !is_configured(r->world->setup.config, below->point))
+                resource_say(
+                        r, RESOURCE_EV_UNFIT,
+                        "cannot be mounted, because it would hide %s, which is mounted on %s and must be unmounted first",
+                        below->source, below->point);
+        else
+                resource_say(r, RESOURCE_EV_FIT, "%s", "no longer hides another mount");
+        mount_table_free(&t);
+}
+
+static void look(void *user)
+{
+        struct mounted *m = user;
+        struct resource *r = m->r;
+        char point[RESOURCE_TEXT / 2];
+
+        check_mount_point(r);
+        if (r->state != RESOURCE_STOPPED && (r->state != RESOURCE_UNKNOWN || !m->inherited))
+                return;
+        find(r, point, sizeof(point));
+        if (point[0] && !r->stray)
+                resource_say(r, RESOURCE_EV_STRAY, "the device is mounted on %s", point);
+        else if (!point[0] && r->stray)
+                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s", "the device is no longer mounted on this node");
+}
+
+static void on_change(void *user, int events)
+{
+        struct mounted *m = user;
+
+        loop_timer_set(m->pause, PAUSE);
+}
+
+void mounted_free(struct mounted *m)
+{
+        if (!m)
+                return;
+        loop_watch_free(m->watch);
+        loop_timer_free(m->pause);
+        if (m->fd != -1)
+                close(m->fd);
+        free(m);
+}
+
+struct mounted *mounted_new(struct resource *r)
+{
+        struct mounted *m = calloc(1, sizeof(*m));
+
+        if (!m)
+                return NULL;
+        m->r = r;
+        m->inherited = !r->world->begun;
+        m->fd = open(MOUNTS, O_RDONLY | O_CLOEXEC);
+        m->pause = loop_timer_new(r->world->setup.loop, look, m);
+        if (m->fd != -1 && m->pause)
+                m->watch = loop_watch_new(r->world->setup.loop, m->fd, UV_PRIORITIZED, on_change, m);
+        if (!m->watch) {
+                mounted_free(m);
+                return NULL;
+        }
+        loop_timer_set(m->pause, PAUSE);
+        return m;
+}

@@ -1,0 +1,163 @@
+/* Raises the problems of a mirror on this node, based on the reports of haven-mirror. */
+#include "resource/types/mirror/mirror_internal.h"
+
+#include "base/text.h"
+#include "base/problem/problem.h"
+
+#include <string.h>
+
+#define STALE_AFTER   span_s(10) /* haven-mirror reports every second. */
+#define STALLED_AFTER span_s(30)
+
+static const struct problem_type state_unknown = {
+        .code = "mirror-state-unknown",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 25,
+        .unknown = true,
+        .remedy =
+                "look for a hung disk or a stopped haven-mirror process on that node, and read havend's log",
+};
+
+/* This problem does not set `disqualifies`, because mirror_judge() decides whether the node is eligible, and
+ * might still allow a switchover to it. */
+static const struct problem_type replica_ineligible = {
+        .code = "mirror-replica-ineligible",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 20,
+        .remedy =
+                "fix the reported error, if any, and wait for the replica to catch up; 'haven mirror list' shows the files that are pending or cannot be replicated",
+};
+
+static const struct problem_type replication_stalled = {
+        .code = "mirror-replication-stalled",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy =
+                "run 'haven mirror list' to see which files fail and why, and check the free space on that node; a failover would lose the changes that have not arrived on the replica",
+};
+
+static const struct problem_type receiver_disconnected = {
+        .code = "mirror-receiver-disconnected",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 40,
+        .remedy = "check that the receiver (a host outside the cluster that gets a copy of the "
+                  "files) is running and can reach the mirror's port, or remove it from the "
+                  "configuration",
+};
+
+/* The problems that haven-mirror detects itself (resource/mirror/problems.h). */
+static const struct problem_type reported[] = {
+        {.code = "mirror-files-damaged",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "check the node's disk, and run 'haven mirror verify --repair'; if no node has an intact copy, restore the file from a backup"},
+        {.code = "mirror-files-differ",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "run 'haven mirror list', compare the files on the nodes, and choose a version as described under VERIFICATION in haven-mirror(5)"},
+        {.code = "mirror-program-read-only",
+         .severity = SEVERITY_WARNING,
+         .remedy =
+                 "restart the program. To prevent a recurrence, make the program a resource of the group, or give it access to the parent of the mirrored directory; see haven-mirror(5), WRITE PROTECTION ON REPLICAS"},
+        {.code = "mirror-owners-differ",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "create each user and group on all nodes; use the same IDs, or set owners = name in the mirror section"},
+        {.code = "mirror-attributes-not-replicated",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "set security-attributes = replicate in the mirror section; 'haven mirror list' shows the files"},
+        {.code = "mirror-manifest-damaged",
+         .severity = SEVERITY_REDUNDANCY_LOST,
+         .delay_s = 5,
+         .remedy =
+                 "check the disk that holds the manifest (the mirror's file index) for errors and free space; haven rebuilds the manifest automatically"},
+        {.code = "mirror-file-busy",
+         .severity = SEVERITY_REDUNDANCY_LOST,
+         .delay_s = 15,
+         .remedy =
+                 "exclude the file from the mirror, make it smaller, or increase the setting 'loss' (the allowed replication lag). Alternatively, move the directory to XFS or btrfs, where haven can take a snapshot of a file that keeps changing"},
+        {.code = "mirror-mass-deletion",
+         .severity = SEVERITY_WARNING,
+         .remedy =
+                 "if the deletion was a mistake, run 'haven mirror restore PATH'; otherwise no action is needed, and this warning clears automatically"},
+        {.code = "mirror-on-change-failed",
+         .severity = SEVERITY_WARNING,
+         .remedy =
+                 "correct the command of the mirror's on-change setting, or the cause of its failure; haven repeats the command until it succeeds"},
+};
+
+static void check_reported(const struct mirror_said *s, const struct problem_sink *to)
+{
+        for (size_t i = 0; i < s->problem_count; i++)
+                for (size_t k = 0; k < COUNT(reported); k++)
+                        if (strcmp(s->problem[i].code, reported[k].code) == 0)
+                                problem_raise(to, &reported[k], "%s", s->problem[i].cause);
+}
+
+static void check_receivers(const struct mirrored *m, const struct problem_sink *to)
+{
+        char names[PROBLEM_TEXT_SIZE];
+        size_t n = 0;
+
+        for (char **name = m->r.config.mirror.receivers; name && *name; name++)
+                if (!mirror_is_connected(&m->said, *name))
+                        n += text_format(names + n, sizeof(names) - n, "%s%s", n ? ", " : "", *name);
+        if (n > 0)
+                problem_raise(
+                        to, &receiver_disconnected,
+                        "these receivers (hosts outside the cluster that get a copy of the files) are not connected: %s",
+                        names);
+}
+
+/* Raises the problems of a replica. A replica that is ineligible for a failover is always reported. A replica
+ * whose lag is still within the setting `loss` is reported only if replication has stalled, because a file
+ * cannot be fetched or the connection is down. Lag that is merely due to the amount of data is not a
+ * problem. */
+static void check_replica(const struct mirrored *m, const struct problem_sink *to)
+{
+        const struct mirror_said *s = &m->said;
+
+        if (m->lacks[0] && !mirror_has_primary(m))
+                problem_set_remedy(
+                        problem_raise(to, &replica_ineligible, "%s", m->lacks),
+                        "the mirror has no primary, so this node cannot catch up. Bring back the node with the newest files. Use 'haven files --accept-loss DIRECTORY' only as a last resort, because it gives up the changes that this node lacks");
+        else if (m->lacks[0] || m->switchover_only)
+                problem_raise(to, &replica_ineligible, "%s", m->lacks[0] ? m->lacks : m->text);
+        else if (!mirror_has_primary(m) || !instant_reached(to->now, instant_add(m->level, STALLED_AFTER)))
+                return;
+        else if (s->lacks[0])
+                problem_raise(to, &replication_stalled, "%s", s->lacks);
+        else if (!s->connected)
+                problem_set_remedy(
+                        problem_raise(to, &replication_stalled,
+                                      "the replica is not connected to the primary%s%s",
+                                      s->text[0] ? ": " : "", s->text),
+                        "check that this node can reach TCP port %d of the primary; a failover would lose the changes that have not arrived on the replica",
+                        (int)m->r.config.mirror.port);
+}
+
+void mirror_readiness(struct resource *r, const struct problem_sink *to)
+{
+        const struct mirrored *m = (const struct mirrored *)r;
+        instant sent = {.us = m->said.sent_ms * 1000};
+
+        if (!m->wanted)
+                return;
+        if (!m->heard || instant_reached(to->now, instant_add(sent, STALE_AFTER)))
+                problem_raise(to, &state_unknown, "haven-mirror, which replicates the directory, %s",
+                              !m->helper.running ? "is not running"
+                              : m->heard         ? "has stopped reporting"
+                                                 : "has not reported yet")
+                        ->disqualifies = !resource_is_to_lead(r);
+        else if (m->said.role == MIRROR_LEADS)
+                check_receivers(m, to);
+        else
+                check_replica(m, to);
+        if (m->heard)
+                check_reported(&m->said, to);
+}

@@ -1,0 +1,10 @@
+/* The parts that are specific to the resource type `nfs`. haven-nfs (src/resource/nfs) is called like an OCF agent, so
+ * resource/types/ocf/ocf.c implements the rest. */
+#pragma once
+
+#include "resource/agent/agent.h"
+#include "resource/engine/exec/program.h"
+
+/* Returns the environment for a call of haven-nfs, or NULL if memory runs out. The caller frees it with
+ * strings_free(). */
+char **nfs_environment(const struct program *p, const struct agent_call *call);

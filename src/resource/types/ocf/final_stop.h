@@ -1,0 +1,13 @@
+/* Runs the final stop action of a promotable agent after its resource object has been freed, by a reload or
+ * by the shutdown of havend. A shutdown waits for these actions. */
+#pragma once
+
+#include "resource/engine/exec/action.h"
+#include "resource/engine/resource_ops.h"
+
+/* Starts the stop action of the resource `name`. The arguments need to be valid only during the call. */
+void last_stop_begin(struct resource_world *w, const struct action_want *want, const char *name);
+/* Returns true if a final stop of the resource `name` is in progress. */
+bool last_stop_runs(const struct resource_world *w, const char *name);
+/* Frees the records of all final stops. Their commands keep running. */
+void last_stops_free(struct resource_world *w);

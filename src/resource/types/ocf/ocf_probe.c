@@ -1,0 +1,181 @@
+/* Probes an OCF agent periodically on standby nodes, and raises a problem if the agent cannot work there. */
+#include "resource/types/ocf/ocf_probe.h"
+
+#include "resource/agent/agent.h"
+#include "base/duration.h"
+#include "resource/types/ocf/crm_tools.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define INTERVAL        span_s(35)
+#define RETRY           span_s(20)
+#define TIMEOUT_MIN     span_s(20)
+#define SLOW_FAILURE    span_s(8)
+#define MISSING_COMMAND "couldn't find command: " /* Printed by check_binary in the agents' shell library. */
+
+static const struct problem_type agent_cannot_run = {
+        .code = "agent-cannot-run",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, install or configure whatever the OCF agent reports as missing, or correct the agent's parameters",
+};
+
+static const struct problem_type agent_probe_failed = {
+        .code = "agent-probe-failed",
+        .severity = SEVERITY_WARNING,
+        .remedy = "find out on that node why the agent's monitor action hangs or cannot be started",
+};
+
+/* Returns true if another resource or group starts before `r`. That predecessor might provide what the agent
+ * reports as missing on a standby node, such as a file system with its configuration. */
+static bool has_predecessor(const struct resource *r)
+{
+        const struct config *config = r->world->setup.config;
+        int index = config_find_group(config, r->group);
+
+        if (index < 0)
+                return true;
+        const struct config_group *g = &config->group[index];
+        return (g->after && g->after[0]) || (g->with && g->with[0]) || g->resource_count == 0 ||
+               !resource_is(r, &g->resource[0]);
+}
+
+/* Returns true if the agent's output reports a missing command that should be installed on every node: one
+ * that is searched in the PATH, or is under /usr, /bin or /sbin. A command at another path might be on shared
+ * storage that is not mounted here. */
+static bool misses_system_command(const char *output)
+{
+        const char *name = strstr(output, MISSING_COMMAND);
+
+        if (!name)
+                return false;
+        name += strlen(MISSING_COMMAND);
+        return name[0] != '/' || strncmp(name, "/usr/", 5) == 0 || strncmp(name, "/bin/", 5) == 0 ||
+               strncmp(name, "/sbin/", 6) == 0;
+}
+
+void ocf_probe_time(struct ocf_probe *probe)
+{
+        probe->is_timed = true;
+        probe->began = instant_now();
+}
+
+/* Updates the time that a probe may take: twice as long as the slowest probe that has returned a result. */
+static void learn_duration(struct ocf_probe *probe, const struct action_result *result)
+{
+        if (probe->is_timed && !result->cut_short && !result->timed_out)
+                probe->readiness.usual = span_max(probe->readiness.usual,
+                                                  span_times(span_between(probe->began, instant_now()), 2));
+        probe->is_timed = false;
+}
+
+void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result)
+{
+        int code = program_exit(result);
+        bool refuses = code == AGENT_NOT_INSTALLED || code == AGENT_NOT_CONFIGURED;
+        char text[AGENT_TEXT];
+
+        learn_duration(probe, result);
+        if (result->cut_short)
+                return;
+        if (result->timed_out)
+                readiness_failed(&probe->readiness, instant_now(), &agent_probe_failed,
+                                 "the probe of agent %s timed out (monitor action)",
+                                 config_as_ocf(&probe->program->r.config)->agent);
+        else if (refuses && (!has_predecessor(&probe->program->r) || misses_system_command(result->output)))
+                readiness_failed(&probe->readiness, instant_now(), &agent_cannot_run,
+                                 "agent %s cannot work on this node: %s",
+                                 config_as_ocf(&probe->program->r.config)->agent,
+                                 agent_explain(result->status, result->output, result->text, text));
+        else
+                readiness_passed(&probe->readiness, instant_now());
+}
+
+static void on_probed(void *user, const struct action_result *result)
+{
+        struct ocf_probe *probe = user;
+
+        probe->action = NULL;
+        ocf_probe_record(probe, result);
+}
+
+/* Starts a probe. It runs outside the resource's cgroup, because a stop would mistake it for a leftover
+ * process there. */
+static int start_probe(struct ocf_probe *probe)
+{
+        const struct program *p = probe->program;
+        const struct engine_setup *setup = &p->r.world->setup;
+        struct config_resource config = p->r.config;
+        const struct agent_call call = {.resource = &config,
+                                        .action = "monitor",
+                                        .timeout = span_max(p->how->limit(p, PROGRAM_LOOK), TIMEOUT_MIN),
+                                        .node = setup->config->node[setup->self].name,
+                                        .tools = tools_for_agent(&p->r)};
+
+        config.ocf.check_level = 0; /* Higher check levels might write data. */
+        agent_make_notes();
+        ocf_probe_time(probe);
+        struct action_want want = {.argv = (char *[]){(char *)probe->agent, "monitor", NULL},
+                                   .env = agent_environment(&call),
+                                   .cgroup = "",
+                                   .timeout = call.timeout};
+        int error = want.env ? action_run(setup->loop, &want, on_probed, probe, &probe->action) : -ENOMEM;
+        strings_free((char **)want.env);
+        return error;
+}
+
+/* Raises a problem and returns true if the running probe has taken much longer than earlier ones. This
+ * reports a hang early, because the timeout that many agents recommend is very long. The probe is not
+ * terminated. */
+static bool report_hang(const struct ocf_probe *probe, const struct problem_sink *to)
+{
+        const struct readiness *check = &probe->readiness;
+        span allowed = span_max(check->usual, TIMEOUT_MIN);
+        char text[DURATION_TEXT];
+
+        if (!check->running || check->usual.us == 0 ||
+            !instant_reached(to->now, instant_add(check->started, allowed)))
+                return false;
+        problem_raise(to, &agent_probe_failed,
+                      "the probe of agent %s has not finished within %s (monitor action)",
+                      config_as_ocf(&probe->program->r.config)->agent, duration_readable(allowed, text));
+        return true;
+}
+
+void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
+{
+        const struct resource *r = &probe->program->r;
+        struct readiness *check = &probe->readiness;
+
+        check->what = "the agent";
+        check->interval = INTERVAL;
+        check->retry = RETRY;
+        check->conclusive = SLOW_FAILURE;
+        if (r->state == RESOURCE_STARTED)
+                readiness_passed(check, to->now);
+        if (r->maintenance || (r->state != RESOURCE_STOPPED && !r->unclear))
+                return;
+        int error = !probe->action && readiness_due(check, to) ? start_probe(probe) : 0;
+        if (error)
+                readiness_failed(check, to->now, &agent_probe_failed, "cannot run the probe of agent %s: %s",
+                                 config_as_ocf(&r->config)->agent, strerror(-error));
+        if (!report_hang(probe, to))
+                readiness_report(check, to);
+}
+
+void ocf_probe_cancel(struct ocf_probe *probe)
+{
+        probe->is_timed = false;
+        if (!probe->action)
+                return;
+        action_kill(probe->action);
+        readiness_reset(&probe->readiness);
+}
+
+void ocf_probe_done(struct ocf_probe *probe)
+{
+        ocf_probe_cancel(probe);
+        action_free(probe->action);
+}

@@ -1,0 +1,34 @@
+/* The readiness check that asks an OCF agent whether it can work on a node where its resource is stopped.
+ *
+ * The check uses the probe (a monitor action with interval 0), which an agent must answer on any node. It
+ * does not use validate-all: some agents change configuration files in that action, and many expect shared
+ * storage to be mounted. */
+#pragma once
+
+#include "base/problem/readiness.h"
+#include "resource/engine/exec/program.h"
+
+/* Set `program` and `agent`, and leave the other members zero. */
+struct ocf_probe {
+        const struct program *program;
+        const char *agent; /* The path of the agent. */
+
+        struct readiness readiness;
+        struct action *action;
+        /* True if `began` holds the start time of the probe in progress, so that its duration can be
+         * measured. */
+        bool is_timed;
+        instant began;
+};
+
+/* Starts a probe if one is due, and raises the problem that the last one has found. */
+void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to);
+/* Records the start time of a probe that is not part of this readiness check, such as one before an adoption.
+ * ocf_probe_record() uses the time to learn how long the agent normally takes. */
+void ocf_probe_time(struct ocf_probe *probe);
+/* Records the result of a probe. A probe that was run for another purpose also counts as a readiness check,
+ * and so postpones the next one. */
+void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result);
+/* Terminates a running probe, because another action is about to begin. */
+void ocf_probe_cancel(struct ocf_probe *probe);
+void ocf_probe_done(struct ocf_probe *probe);

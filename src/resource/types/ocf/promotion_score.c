@@ -1,0 +1,68 @@
+/* Reads promotion scores from the node attributes "master-RESOURCE", and compares them across nodes for
+ * resource/types/ocf/promotable.c. */
+#include "resource/types/ocf/promotion_score.h"
+
+#include "base/text.h"
+#include "resource/types/ocf/crm_tools.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define SCORE_NONE (-1000001)
+#define INFINITE   1000000
+
+static long score_on(const struct resource *r, const char *node)
+{
+        char name[NAME_SIZE + 16];
+
+        text_format(name, sizeof(name), "master-%s", r->config.name);
+        const char *text = tools_attribute(r->world, node, name);
+        if (!text || !text[0])
+                return SCORE_NONE;
+        if (strcmp(text, "INFINITY") == 0 || strcmp(text, "+INFINITY") == 0)
+                return INFINITE;
+        return strcmp(text, "-INFINITY") == 0 ? -INFINITE : strtol(text, NULL, 10);
+}
+
+static const char *self_name(const struct resource *r)
+{
+        return r->world->setup.config->node[r->world->setup.self].name;
+}
+
+const char *promotion_obstacle(const struct resource *r)
+{
+        const struct engine_setup *s = &r->world->setup;
+        int group = config_find_group(s->config, r->group);
+        long own = score_on(r, self_name(r)), best = own;
+
+        if (own < 0)
+                return own == SCORE_NONE ? "the agent has set no promotion score on this node"
+                                         : "the agent has set a negative promotion score on this node";
+        for (size_t i = 0; group >= 0 && i < s->config->group[group].node_count; i++) {
+                uint8_t node = s->config->group[group].node[i];
+                const char *name = s->config->node[node].name;
+                if (node == s->self || s->is_silent(s->user, node))
+                        continue;
+                char role = tools_role(r->world, r->config.name, name);
+                long score = role == 'u' ? score_on(r, name) : SCORE_NONE;
+                if (role == 'p')
+                        return NULL;
+                best = score > best ? score : best;
+        }
+        return best > own ? "another node has a higher promotion score" : NULL;
+}
+
+/* The other nodes are considered too, because some agents give a score to only one of several replicas. A
+ * replica without a score is therefore no fault as long as another replica has one. */
+bool promotion_has_candidate(const struct resource *r)
+{
+        const struct engine_setup *s = &r->world->setup;
+        bool found = score_on(r, self_name(r)) >= 0;
+
+        for (int node = 0; !found && node < (int)s->config->node_count; node++) {
+                const char *name = s->config->node[node].name;
+                found = node != s->self && name[0] && !s->is_silent(s->user, node) &&
+                        tools_role(r->world, r->config.name, name) == 'u' && score_on(r, name) >= 0;
+        }
+        return found;
+}

@@ -1,0 +1,493 @@
+/* Raises the problems that the helpers of `filesystem`, `nfs` and `gluster` resources report, and runs the
+ * readiness checks of these resources on standby nodes. */
+#include "resource/types/ocf/storage_health.h"
+
+#include "base/system/mount_table.h"
+#include "base/redact.h"
+#include "base/text.h"
+#include "base/problem/readiness.h"
+#include "resource/types/filesystem/filesystem.h"
+#include "resource/types/nfs/nfs.h"
+#include "resource/engine/prerequisites.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MARK         "haven-problem:"
+#define FINDINGS_MAX 6
+#define INTERVAL     span_s(25)
+#define RETRY        span_s(10)
+#define HANGS_AFTER  span_s(25)
+#define SLOW_FAILURE span_s(12)
+
+/* A problem that a helper program has printed. */
+struct finding {
+        const struct problem_type *type;
+        char node[PROBLEM_NAME_SIZE]; /* The affected node: "" for this node, or "*" for the whole cluster. */
+        char cause[PROBLEM_TEXT_SIZE];
+};
+
+struct storage {
+        struct program *p;
+        const char *helper;
+        struct prerequisites *prerequisites;
+        struct readiness
+                /* The helper's action "ready", which runs while the resource is stopped on this node. */
+                standby;
+        struct action *probe;
+        size_t count;
+        struct finding finding[FINDINGS_MAX]; /* The findings of the last health check. */
+        bool repeated[FINDINGS_MAX];          /* The previous check had the same finding. */
+        instant repeat_at;  /* When to run an early health check that confirms a new finding. */
+        instant overdue_at; /* When the running health check counts as hung. */
+};
+
+static const struct problem_type device_unusable = {
+        .code = "filesystem-device-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, make sure that the device is present, responding, writable and not in use; if it is the wrong device, correct the setting 'device' or 'lease' (the partition for the disk heartbeat)",
+};
+
+static const struct problem_type mount_point_unusable = {
+        .code = "filesystem-mount-point-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, make sure that the mount point is an accessible directory with nothing mounted on it",
+};
+
+static const struct problem_type type_unusable = {
+        .code = "filesystem-type-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "check that the device is the intended disk, that the settings 'type' (file system type) and 'key' (LUKS key file) match it, and that the modules of the running kernel are installed",
+};
+
+static const struct problem_type key_unusable = {
+        .code = "filesystem-key-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "copy the correct key file to that node, and test it with 'cryptsetup open --test-passphrase --key-file FILE DEVICE'",
+};
+
+static const struct problem_type filesystem_errors = {
+        .code = "filesystem-errors",
+        .severity = SEVERITY_WARNING,
+        .remedy = "read the kernel log, then restart or move the group; haven runs e2fsck before it "
+                  "mounts the file system again",
+};
+
+static const struct problem_type guard_failing = {
+        .code = "filesystem-guard-failing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy = "check the disk and the paths to it on that node",
+};
+
+static const struct problem_type export_unavailable = {
+        .code = "nfs-export-unavailable",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy = "correct the setting 'export' or the exported directory, and restart the group",
+};
+
+static const struct problem_type state_unwritable = {
+        .code = "nfs-state-unwritable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "make sure that the directory is writable and has free space, or set 'state' (where the NFS server stores its client recovery records) to a directory on another file system of the group",
+};
+
+static const struct problem_type module_missing = {
+        .code = "nfs-module-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "install the package nfs-ganesha-vfs on that node",
+};
+
+static const struct problem_type port_in_use = {
+        .code = "nfs-port-in-use",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "run 'systemctl disable --now nfs-server nfs-ganesha' on that node",
+};
+
+static const struct problem_type locking_unavailable = {
+        .code = "nfs-locking-unavailable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, install the packages rpcbind and nfs-common, unmount all NFSv3 mounts that use locks, and run 'systemctl enable --now rpcbind' and 'systemctl mask --now rpc-statd'",
+};
+
+static const struct problem_type check_failed = {
+        .code = "storage-check-failed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "make sure that haven's helper programs are installed on that node, and that the node has not run out of memory or processes",
+};
+
+static const struct problem_type brick_offline = {
+        .code = "gluster-brick-offline",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy =
+                "on that node, check that the brick's disk is mounted and that glusterd is running (see /var/log/glusterfs/bricks); when the brick directory is intact, run 'gluster volume start VOLUME force'",
+};
+
+static const struct problem_type heal_pending = {
+        .code = "gluster-heal-pending",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .remedy =
+                "keep all nodes running until the files are healed; 'gluster volume heal VOLUME info' lists them",
+};
+
+static const struct problem_type split_brain = {
+        .code = "gluster-split-brain",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy =
+                "list the files with 'gluster volume heal VOLUME info split-brain', and choose the correct copy of each",
+};
+
+static const struct problem_type status_unknown = {
+        .code = "gluster-status-unknown",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .unknown = true,
+        .remedy = "check that glusterd is running on that node; see /var/log/glusterfs/glusterd.log",
+};
+
+static const struct problem_type *const reported_types[] = {
+        &device_unusable,    &mount_point_unusable, &type_unusable,  &filesystem_errors, &guard_failing,
+        &export_unavailable, &state_unwritable,     &brick_offline,  &heal_pending,      &split_brain,
+        &module_missing,     &port_in_use,          &status_unknown, &key_unusable,      &locking_unavailable,
+};
+
+/* --- Output of the helper programs --- */
+
+/* Parses "CODE:NODE:CAUSE". */
+static bool parse_finding(const char *text, struct finding *ret_finding)
+{
+        char line[PROBLEM_CODE_SIZE + PROBLEM_NAME_SIZE + PROBLEM_TEXT_SIZE], *cause = line;
+
+        text_format(line, sizeof(line), "%.*s", (int)strcspn(text, "\n"), text);
+        const char *code = strsep(&cause, ":");
+        const char *node = strsep(&cause, ":");
+        for (size_t i = 0; cause && i < COUNT(reported_types); i++)
+                if (strcmp(code, reported_types[i]->code) == 0) {
+                        ret_finding->type = reported_types[i];
+                        text_copy(ret_finding->node, sizeof(ret_finding->node), node);
+                        text_copy(ret_finding->cause, sizeof(ret_finding->cause), cause);
+                        redact(ret_finding->cause);
+                        return true;
+                }
+        return false;
+}
+
+static size_t parse_findings(const char *output, struct finding *list, size_t capacity)
+{
+        size_t count = 0;
+
+        for (const char *at = output; at && count < capacity;
+             at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+                if (strncmp(at, MARK, strlen(MARK)) == 0 && parse_finding(at + strlen(MARK), &list[count]))
+                        count++;
+        return count;
+}
+
+/* --- Running resources --- */
+
+void storage_monitored(struct storage *s, const struct action_result *result)
+{
+        struct finding now[FINDINGS_MAX];
+        size_t count = parse_findings(result->output, now, FINDINGS_MAX);
+
+        s->repeat_at = s->overdue_at = INSTANT_NEVER;
+        for (size_t i = 0; i < count; i++) {
+                s->repeated[i] = false;
+                for (size_t k = 0; k < s->count; k++)
+                        s->repeated[i] |= s->finding[k].type == now[i].type &&
+                                          strcmp(s->finding[k].node, now[i].node) == 0;
+                if (!s->repeated[i] && now[i].type->delay_s > 0)
+                        s->repeat_at = instant_min(s->repeat_at,
+                                                   instant_add(instant_now(), span_s(now[i].type->delay_s)));
+        }
+        memcpy(s->finding, now, count * sizeof(*now));
+        s->count = count;
+}
+
+static bool is_offline(const struct engine_setup *setup, const char *node)
+{
+        int index = config_find_node(setup->config, node);
+
+        return index >= 0 && index != setup->self && setup->is_silent && setup->is_silent(setup->user, index);
+}
+
+/* Raises the problems that the last health check has found. A problem type that has a delay (`delay_s`) can
+ * be transient, so such a problem is marked as confirmed only if two health checks in a row have found it. */
+static void raise_findings(const struct storage *s, const struct problem_sink *to)
+{
+        for (size_t i = 0; i < s->count; i++) {
+                const struct finding *f = &s->finding[i];
+                struct problem_sink about = *to;
+
+                if (is_offline(&s->p->r.world->setup, f->node))
+                        continue;
+                if (f->node[0])
+                        about.node = strcmp(f->node, "*") == 0 ? "" : f->node;
+                problem_raise(&about, f->type, "%s", f->cause)->confirmed &=
+                        f->type->delay_s == 0 || s->repeated[i];
+        }
+}
+
+/* Does two things so that problems are reported sooner. It runs the health check ahead of schedule to confirm
+ * a new problem, instead of waiting for the next regular check. It also reports a hung health check of a
+ * GlusterFS volume without waiting for the check's timeout. */
+static void follow_health_check(struct storage *s, const struct problem_sink *to)
+{
+        struct program *p = s->p;
+
+        if (p->step == PROGRAM_WATCHING) {
+                s->overdue_at = instant_min(s->overdue_at, instant_add(to->now, HANGS_AFTER));
+        } else if (instant_reached(to->now, s->repeat_at)) {
+                s->repeat_at = INSTANT_NEVER;
+                program_check_now(&p->r);
+        }
+        if (p->r.config.kind == RESOURCE_GLUSTER && instant_reached(to->now, s->overdue_at))
+                problem_raise(to, &status_unknown,
+                              "the health check of the volume has returned no result for more than 25 s")
+                        ->confirmed = true;
+}
+
+/* --- Stopped resources --- */
+
+/* Returns true if an earlier resource or group runs programs that might attach the disk or mount
+ * something. */
+static bool follows_foreign_code(const struct config_group *g, const struct config_resource *own)
+{
+        if ((g->after && g->after[0]) || (g->with && g->with[0]))
+                return true;
+        for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++) {
+                if (c->kind == own->kind && strcmp(c->name, own->name) == 0)
+                        break;
+                if (resource_type_of(c)->runs_user_program)
+                        return true;
+        }
+        return false;
+}
+
+/* Returns true if another configured file system is mounted on or above the mount point. */
+static bool is_on_other_filesystem(const struct config *config, const struct resource *r)
+{
+        for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
+                for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
+                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(r->config.name, c->name) &&
+                            (strcmp(g->name, r->group) != 0 || strcmp(c->name, r->config.name) != 0))
+                                return true;
+        return false;
+}
+
+static bool is_on_drbd(const struct config_group *g)
+{
+        const struct config_resource *copy = config_copy(g);
+
+        return copy && copy->kind == RESOURCE_DRBD;
+}
+
+/* Returns true if a standby node can test the LUKS key. It cannot read a DRBD device, a logical volume, or a
+ * key file on a file system of a group. A `key-command` is never run, because it might have side effects. */
+static bool can_test_key(const struct config *config, const struct config_group *own,
+                         const struct config_resource *fs)
+{
+        if (fs->kind != RESOURCE_FILESYSTEM)
+                return false;
+        for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
+                for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
+                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(fs->filesystem.key, c->name))
+                                return false;
+        return fs->filesystem.key[0] && !is_on_drbd(own) && config_volume_group(fs->filesystem.device) == 0;
+}
+
+const char *storage_unverified(const struct config *config, const struct config_group *g,
+                               const struct config_resource *fs)
+{
+        bool is_encrypted =
+                fs->filesystem.key[0] || (fs->filesystem.key_command && fs->filesystem.key_command[0]);
+
+        if (follows_foreign_code(g, fs))
+                return is_encrypted ? "the device, LUKS key and mount point" : "the device and mount point";
+        return is_encrypted && !can_test_key(config, g, fs) ? "the LUKS key" : NULL;
+}
+
+static void on_probed(void *user, const struct action_result *result)
+{
+        struct storage *s = user;
+        struct finding f;
+
+        s->probe = NULL;
+        if (!s->standby.running) /* The resource has been started meanwhile. */
+                return;
+        if (action_succeeded(result))
+                readiness_passed(&s->standby, instant_now());
+        else if (parse_findings(result->output, &f, 1) == 1)
+                readiness_failed(&s->standby, instant_now(), f.type, "%s", f.cause);
+        else
+                readiness_failed(&s->standby, instant_now(), &check_failed,
+                                 "cannot check whether this node could start the resource: %s", result->text);
+}
+
+/* Returns true if the NFS server of another group uses one of this server's ports on all addresses. The two
+ * servers never run on the same node at once, so it is not a problem if the readiness check finds that port
+ * in use by the other server. */
+static bool shares_port(const struct config *config, const struct resource *r)
+{
+        for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
+                for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
+                        if (c->kind == RESOURCE_NFS &&
+                            ((c->nfs.port == r->config.nfs.port && !c->nfs.ip.family) ||
+                             (c->nfs.nfsv3 && r->config.nfs.nfsv3)) &&
+                            strcmp(g->name, r->group) != 0)
+                                return true;
+        return false;
+}
+
+/* Returns the environment for the action "ready", or NULL if memory runs out. */
+static char **probe_environment(const struct program *p, const struct config_group *g)
+{
+        const struct engine_setup *setup = &p->r.world->setup;
+        char *flags[4] = {NULL};
+        const struct agent_call call = {
+                .action = "ready", .node = setup->config->node[setup->self].name, .more = flags};
+        size_t n = 0;
+
+        if (p->r.config.kind == RESOURCE_NFS) {
+                flags[0] = shares_port(setup->config, &p->r) ? "HAVEN_PORT_SHARED=1" : NULL;
+                return nfs_environment(p, &call);
+        }
+        bool foreign = follows_foreign_code(g, &p->r.config);
+        if (foreign || is_on_drbd(g))
+                flags[n++] = "HAVEN_DEVICE_LATER=1";
+        if (foreign || is_on_other_filesystem(setup->config, &p->r))
+                flags[n++] = "HAVEN_MOUNT_POINT_LATER=1";
+        if (can_test_key(setup->config, g, &p->r.config))
+                flags[n++] = "HAVEN_TEST_KEY=1";
+        return filesystem_environment(p, &call);
+}
+
+/* Starts the helper's action "ready", which checks whether this node could start the resource. The action has
+ * no timeout and is never killed. A process that hangs in a disk read would survive the kill, and each new
+ * probe would add another hung process. */
+static void start_probe(struct storage *s, const struct config_group *g)
+{
+        char **environment = probe_environment(s->p, g);
+        const struct action_want want = {
+                .argv = (char *[]){(char *)s->helper, "ready", NULL}, .env = environment, .cgroup = ""};
+        int error =
+                environment ? action_run(s->p->r.world->setup.loop, &want, on_probed, s, &s->probe) : -ENOMEM;
+
+        strings_free(environment);
+        if (error)
+                readiness_failed(&s->standby, instant_now(), &check_failed, "cannot run %s: %s", s->helper,
+                                 strerror(-error));
+}
+
+/* Runs the readiness check of a stopped resource. While the resource is running, its health check is used
+ * instead. */
+static void check_standby(struct storage *s, const struct problem_sink *to)
+{
+        const struct resource *r = &s->p->r;
+        const struct config *config = r->world->setup.config;
+        int g = config_find_group(config, r->group);
+
+        if (g < 0 || (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN)) {
+                readiness_reset(&s->standby);
+                return;
+        }
+        if (readiness_due(&s->standby, to) && !s->probe)
+                start_probe(s, &config->group[g]);
+        if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
+            instant_reached(to->now, instant_add(s->standby.started, HANGS_AFTER)))
+                problem_raise(to, &device_unusable,
+                              "the check of %s and its mount point hangs; the disk might not be responding",
+                              config_as_filesystem(&r->config)->device);
+        else
+                readiness_report(&s->standby, to);
+}
+
+/* --- Programs and files --- */
+
+static void check_prerequisites(struct storage *s, const struct problem_sink *to)
+{
+        const struct resource *r = &s->p->r;
+        const struct config_resource *c = &r->config;
+        struct prerequisite list[5] = {{PREREQUISITE_PROGRAM, s->helper}};
+        const char *packages = NULL;
+        size_t count = 1;
+
+        if (c->kind == RESOURCE_NFS) {
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/usr/bin/ganesha.nfsd"};
+                packages = "the packages nfs-ganesha and nfs-ganesha-vfs";
+        } else if (c->kind == RESOURCE_GLUSTER) {
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/usr/sbin/gluster"};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/usr/sbin/glusterd"};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/sbin/mount.glusterfs"};
+                list[count++] = (struct prerequisite){PREREQUISITE_DEVICE, "/dev/fuse"};
+                packages = "the package glusterfs-server";
+        } else {
+                const char *key_command = c->filesystem.key_command ? c->filesystem.key_command[0] : NULL;
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/bin/mount"};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM,
+                                                      c->filesystem.key[0] || key_command ? "/sbin/cryptsetup"
+                                                                                          : NULL};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, key_command};
+                list[count++] = (struct prerequisite){PREREQUISITE_FILE, c->filesystem.key};
+        }
+        struct problem *p = prerequisites_check(&s->prerequisites, r, list, count, to);
+        if (p && packages && strcmp(p->code, "program-unusable") == 0)
+                problem_set_remedy(p, "install %s on that node", packages);
+}
+
+void storage_readiness(struct storage *s, const struct problem_sink *to)
+{
+        if (s->p->r.state == RESOURCE_STARTED) {
+                follow_health_check(s, to);
+        } else {
+                s->count = 0;
+                s->repeat_at = s->overdue_at = INSTANT_NEVER;
+        }
+        raise_findings(s, to);
+        check_prerequisites(s, to);
+        if (s->p->r.config.kind != RESOURCE_GLUSTER)
+                check_standby(s, to);
+}
+
+struct storage *storage_new(struct program *p, const char *helper)
+{
+        struct storage *s = malloc(sizeof(*s));
+
+        if (s)
+                *s = (struct storage){.p = p,
+                                      .helper = helper,
+                                      .standby = {.what = "the storage resource",
+                                                  .interval = INTERVAL,
+                                                  .retry = RETRY,
+                                                  .conclusive = SLOW_FAILURE},
+                                      .repeat_at = INSTANT_NEVER,
+                                      .overdue_at = INSTANT_NEVER};
+        return s;
+}
+
+void storage_free(struct storage *s)
+{
+        if (!s)
+                return;
+        action_free(s->probe);
+        prerequisites_free(s->prerequisites);
+        free(s);
+}

@@ -1,0 +1,198 @@
+/* Extracts a unit's command from its D-Bus properties; see org.freedesktop.systemd1(5). */
+#include "resource/types/service/unit_command.h"
+
+#include "base/text.h"
+#include "resource/types/service/libsystemd.h"
+
+#include <string.h>
+
+struct parser {
+        const struct bus_library *lib;
+        sd_bus_message *m;
+        struct unit_command *command;
+        bool has_own_root, has_own_paths, has_dynamic_user;
+        bool knows_freezer, can_freeze, is_oneshot;
+};
+
+/* The read_*() functions below parse the properties in the table `properties`. When one is called, the
+ * message is positioned inside the property's value. The function need not read the whole value, because the
+ * caller skips the rest. */
+
+static int read_start(struct parser *p)
+{
+        const char *program = "";
+        int may_fail = 0, r = p->lib->sd_bus_message_enter_container(p->m, 'r', "sasbttttuii");
+
+        if (r <= 0)
+                return r;
+        r = p->lib->sd_bus_message_read(p->m, "s", &program);
+        if (r >= 0)
+                r = p->lib->sd_bus_message_skip(p->m, "as");
+        if (r >= 0)
+                r = p->lib->sd_bus_message_read(p->m, "b", &may_fail);
+        if (r >= 0)
+                r = p->lib->sd_bus_message_skip(p->m, "ttttuii");
+        if (r < 0)
+                return r;
+        if (!may_fail)
+                text_copy(p->command->program, sizeof(p->command->program), program);
+        return p->lib->sd_bus_message_exit_container(p->m);
+}
+
+static int read_preparation(struct parser *p)
+{
+        p->command->has_preparation |= p->lib->sd_bus_message_at_end(p->m, false) == 0;
+        return 0;
+}
+
+/* Sets `has_preparation` if the unit depends on a mount or a service. The mounts of / and /tmp are ignored,
+ * because systemd adds them to many units automatically. */
+static int read_dependencies(struct parser *p)
+{
+        const char *unit;
+        int r;
+
+        while ((r = p->lib->sd_bus_message_read(p->m, "s", &unit)) > 0) {
+                const char *type = strrchr(unit, '.');
+                if (type && strcmp(unit, "-.mount") != 0 && strcmp(unit, "tmp.mount") != 0)
+                        p->command->has_preparation |= strcmp(type, ".mount") == 0 ||
+                                                       strcmp(type, ".automount") == 0 ||
+                                                       strcmp(type, ".service") == 0;
+        }
+        return r;
+}
+
+static int read_paths(struct parser *p)
+{
+        p->has_own_paths |= p->lib->sd_bus_message_at_end(p->m, false) == 0;
+        return 0;
+}
+
+static int read_root(struct parser *p)
+{
+        const char *root = "";
+        int r = p->lib->sd_bus_message_read(p->m, "s", &root);
+
+        p->has_own_root |= root[0] != '\0';
+        return r;
+}
+
+/* Reads the user name. A numeric user is ignored, because the check looks users up by name. */
+static int read_user(struct parser *p)
+{
+        const char *user = "";
+        int r = p->lib->sd_bus_message_read(p->m, "s", &user);
+
+        if (user[strspn(user, "0123456789")])
+                text_copy(p->command->user, sizeof(p->command->user), user);
+        return r;
+}
+
+static int read_dynamic_user(struct parser *p)
+{
+        int dynamic = 0, r = p->lib->sd_bus_message_read(p->m, "b", &dynamic);
+
+        p->has_dynamic_user = dynamic;
+        return r;
+}
+
+static int read_can_freeze(struct parser *p)
+{
+        int can = 0, r = p->lib->sd_bus_message_read(p->m, "b", &can);
+
+        p->knows_freezer = true;
+        p->can_freeze = can;
+        return r;
+}
+
+static int read_type(struct parser *p)
+{
+        const char *type = "";
+        int r = p->lib->sd_bus_message_read(p->m, "s", &type);
+
+        p->is_oneshot = strcmp(type, "oneshot") == 0;
+        return r;
+}
+
+static const char *freeze_obstacle(const struct parser *p)
+{
+        if (!p->knows_freezer)
+                return "freezing a unit requires systemd 246 or later";
+        if (!p->can_freeze)
+                return "systemd cannot freeze a unit of this type";
+        return p->is_oneshot ? "the unit has Type=oneshot, and thus no running process" : NULL;
+}
+
+static const struct property {
+        const char *name, *type;
+        int (*read)(struct parser *p);
+} properties[] = {
+        {"ExecStart", "a(sasbttttuii)", read_start},
+        {"ExecStartPre", "a(sasbttttuii)", read_preparation},
+        {"Requires", "as", read_dependencies},
+        {"Wants", "as", read_dependencies},
+        {"BindsTo", "as", read_dependencies},
+        {"CanFreeze", "b", read_can_freeze},
+        {"Type", "s", read_type},
+        {"User", "s", read_user},
+        {"DynamicUser", "b", read_dynamic_user},
+        {"RootDirectory", "s", read_root},
+        {"RootImage", "s", read_root},
+        {"BindPaths", "a(ssbt)", read_paths},
+        {"BindReadOnlyPaths", "a(ssbt)", read_paths},
+        {"MountImages", "a(ssba(ss))", read_paths},
+        {"ExtensionImages", "a(sba(ss))", read_paths},
+        {"ExtensionDirectories", "as", read_paths},
+        {"ExecSearchPath", "as", read_paths},
+};
+
+/* Skips the rest of the current container, and leaves it. */
+static int leave(const struct parser *p)
+{
+        int r = 0;
+
+        while (r >= 0 && (r = p->lib->sd_bus_message_at_end(p->m, false)) == 0)
+                r = p->lib->sd_bus_message_skip(p->m, NULL);
+        return r < 0 ? r : p->lib->sd_bus_message_exit_container(p->m);
+}
+
+static int read_value(struct parser *p, const struct property *property)
+{
+        bool is_array = property->type[0] == 'a';
+        int r = p->lib->sd_bus_message_enter_container(p->m, 'v', property->type);
+
+        if (r >= 0 && is_array)
+                r = p->lib->sd_bus_message_enter_container(p->m, 'a', property->type + 1);
+        if (r >= 0)
+                r = property->read(p);
+        if (r >= 0 && is_array)
+                r = leave(p);
+        return r < 0 ? r : leave(p);
+}
+
+static int read_property(struct parser *p)
+{
+        const char *name = "";
+        int r = p->lib->sd_bus_message_read(p->m, "s", &name);
+
+        for (size_t i = 0; r >= 0 && i < COUNT(properties); i++)
+                if (strcmp(name, properties[i].name) == 0)
+                        r = read_value(p, &properties[i]);
+        return r < 0 ? r : leave(p);
+}
+
+int unit_command_read(const struct bus_library *lib, sd_bus_message *m, struct unit_command *ret_command)
+{
+        struct parser p = {.lib = lib, .m = m, .command = ret_command};
+        int r = lib->sd_bus_message_enter_container(m, 'a', "{sv}");
+
+        *ret_command = (struct unit_command){0};
+        while (r >= 0 && (r = lib->sd_bus_message_enter_container(m, 'e', "sv")) > 0)
+                r = read_property(&p);
+        if (p.has_own_root || p.has_own_paths)
+                ret_command->program[0] = '\0';
+        if (p.has_own_root || p.has_dynamic_user)
+                ret_command->user[0] = '\0';
+        ret_command->freeze_obstacle = freeze_obstacle(&p);
+        return r;
+}

@@ -1,0 +1,101 @@
+/* Implements the blocking client side of havend's control socket: sends requests, and splits the input into
+ * JSON lines. */
+#include "state/connection.h"
+
+#include "base/io.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#define INPUT_ROOM_FIRST 65536
+/* Maximum size of the input buffer, and thus of a response line. The largest possible status is several times
+ * smaller. */
+#define INPUT_ROOM_MAX (16 * 1024 * 1024)
+
+void connection_close(struct connection *c)
+{
+        if (c->fd != -1)
+                close(c->fd);
+        free(c->input);
+        *c = (struct connection){.fd = -1};
+}
+
+void connection_set_patience(struct connection *c, int seconds)
+{
+        struct timeval tv = {.tv_sec = seconds};
+
+        int r = setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv));
+        assert(r == 0);
+}
+
+int connection_send(struct connection *c, json_t *request)
+{
+        char *text = json_dumps(request, JSON_COMPACT);
+
+        assert(text);
+        json_decref(request);
+        size_t n = strlen(text);
+        text[n++] = '\n'; /* The newline replaces the terminating NUL, because the text is sent by length. */
+        int error = io_send_all(c->fd, text, n);
+        free(text);
+        return error;
+}
+
+int connection_fill(struct connection *c)
+{
+        if (c->used == c->room) {
+                if (c->room == INPUT_ROOM_MAX)
+                        return -EMSGSIZE;
+                c->room = c->room ? c->room * 2 : INPUT_ROOM_FIRST;
+                c->input = realloc(c->input, c->room);
+                assert(c->input);
+        }
+        ssize_t r = recv(c->fd, c->input + c->used, c->room - c->used, 0);
+        if (r == -1)
+                return -errno;
+        c->used += (size_t)r;
+        return r == 0 ? -ENODATA : 0;
+}
+
+json_t *connection_next(struct connection *c, bool *ret_bad)
+{
+        const char *newline = c->used ? memchr(c->input, '\n', c->used) : NULL;
+        json_t *json;
+
+        *ret_bad = false;
+        if (!newline)
+                return NULL;
+        size_t n = (size_t)(newline - c->input);
+        json = json_loadb(c->input, n, 0, NULL);
+        c->used -= n + 1;
+        memmove(c->input, c->input + n + 1, c->used);
+        *ret_bad = !json;
+        return json;
+}
+
+int connection_receive(struct connection *c, json_t **ret_line)
+{
+        bool bad;
+
+        while (!(*ret_line = connection_next(c, &bad))) {
+                int error = bad ? -EBADMSG : connection_fill(c);
+                if (error)
+                        return error;
+        }
+        return 0;
+}
+
+json_t *connection_request(struct connection *c, json_t *request, int timeout_s)
+{
+        json_t *response = NULL;
+
+        connection_set_patience(c, timeout_s);
+        if (connection_send(c, request) == 0)
+                connection_receive(c, &response);
+        return response;
+}

@@ -1,0 +1,68 @@
+/* Detects a running havend from its lock file, for clients of the control socket. */
+#include "state/daemon_status.h"
+
+#include "base/text.h"
+#include "state/paths.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define TRY_EACH_US 20000
+
+/* This checks whether the PID in the lock file belongs to a process named havend. It deliberately does not
+ * try to take the lock, not even briefly, because a havend that started at that moment would fail to get the
+ * lock and exit. */
+bool havend_lives(const char *socket_path)
+{
+        char path[PATH_SIZE], directory[PATH_SIZE], name[16] = "";
+        int pid = 0;
+
+        if (!text_copy(directory, sizeof(directory), socket_path) ||
+            path_join(dirname(directory), PATH_LOCK, path) < 0)
+                return false;
+        FILE *lock = fopen(path, "re");
+        if (!lock)
+                return false;
+        bool read = fscanf(lock, "%d", &pid) == 1;
+        fclose(lock);
+        snprintf(path, sizeof(path), "/proc/%d/comm", pid);
+        FILE *comm = read ? fopen(path, "re") : NULL;
+        if (!comm)
+                return false;
+        read = fscanf(comm, "%15s", name) == 1;
+        fclose(comm);
+        return read && strcmp(name, "havend") == 0;
+}
+
+int havend_connect(int fd, const char *socket_path, span patience)
+{
+        instant until = instant_add(instant_now(), patience);
+        struct sockaddr_un to = {.sun_family = AF_UNIX};
+
+        if (!text_copy(to.sun_path, sizeof(to.sun_path), socket_path))
+                return ENAMETOOLONG;
+        while (connect(fd, (const struct sockaddr *)&to, sizeof(to)) == -1) {
+                int error = errno;
+                if ((error != ENOENT && error != ECONNREFUSED) || instant_reached(instant_now(), until) ||
+                    !havend_lives(socket_path))
+                        return error;
+                usleep(TRY_EACH_US);
+        }
+        return 0;
+}
+
+bool havend_is_detached(const char *socket_path)
+{
+        char path[PATH_SIZE], directory[PATH_SIZE];
+        struct stat st;
+
+        return text_copy(directory, sizeof(directory), socket_path) &&
+               path_join(dirname(directory), PATH_DETACHED, path) == 0 && lstat(path, &st) == 0 &&
+               !havend_lives(socket_path);
+}

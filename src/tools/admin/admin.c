@@ -1,0 +1,171 @@
+/* Helpers for all parts of haven-admin: requests to the local havend, and running other programs. */
+#include "tools/admin/admin.h"
+
+#include "base/json.h"
+#include "base/text.h"
+#include "base/child/environment.h"
+#include "base/child/run.h"
+#include "config/parser/syntax_tree.h"
+#include "state/daemon_status.h"
+#include "state/connection.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BASE64     sodium_base64_VARIANT_ORIGINAL
+#define OUTPUT_MAX (8 << 20)
+#define WORDS_MAX  8
+
+#define RESPONSE_TIMEOUT_S 120
+
+bool admin_fail(char why[static WHY_SIZE], const char *format, ...)
+{
+        char text[WHY_SIZE]; /* A temporary buffer, because an argument may be `why` itself. */
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        text_cut(text);
+        text_copy(why, WHY_SIZE, text);
+        return false;
+}
+
+json_t *encoded_text(const char *text)
+{
+        size_t n = strlen(text), size = sodium_base64_encoded_len(n, BASE64);
+        char *encoded = memory_new(size, 1);
+        json_t *value = json_string(sodium_bin2base64(encoded, size, (const uint8_t *)text, n, BASE64));
+
+        free(encoded);
+        return value;
+}
+
+char *decoded_text(const json_t *value)
+{
+        size_t n = json_string_length(value);
+        char *text = memory_new(n + 1, 1);
+
+        if (n > 0 &&
+            sodium_base642bin((uint8_t *)text, n, json_string_value(value), n, NULL, NULL, NULL, BASE64) != 0)
+                text[0] = '\0';
+        return text;
+}
+
+json_t *display_text(const char *text)
+{
+        char *copy = memory_text(text), *rest = copy, *clean = memory_new(strlen(text) + 1, 1), *end = clean;
+
+        for (char *line; (line = strsep(&rest, "\n"));) {
+                end = stpcpy(end, text_clean(line));
+                if (rest && *rest)
+                        *end++ = '\n';
+        }
+        json_t *value = json_string(clean);
+        free(clean);
+        free(copy);
+        return value;
+}
+
+void print_json(const json_t *result)
+{
+        json_dumpf(result, stdout, JSON_INDENT(1));
+        putchar('\n');
+}
+
+/* Returns whether havend does not know the command. Releases from before `haven apply` send no error codes,
+ * so the message is checked too. */
+static bool is_unknown_command(const json_t *response)
+{
+        static const char prefix[] = "unknown command ";
+
+        return strcmp(json_get_string(response, "code"), "unknown-command") == 0 ||
+               strncmp(json_get_string(response, "error"), prefix, strlen(prefix)) == 0;
+}
+
+json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE])
+{
+        char path[PATH_SIZE];
+        struct connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        int error = c.fd == -1 ? errno : -path_join(run_dir, PATH_SOCKET, path);
+
+        if (!error)
+                error = havend_connect(c.fd, path, span_s(10));
+        json_t *response = error ? NULL : connection_request(&c, json_incref(request), RESPONSE_TIMEOUT_S);
+        json_decref(request);
+        connection_close(&c);
+        if (json_get_bool(response, "ok"))
+                return response;
+        if (error)
+                admin_fail(why, "cannot connect to havend in %s: %s", run_dir, strerror(error));
+        else if (!response)
+                admin_fail(why, "havend did not respond");
+        else if (is_unknown_command(response))
+                admin_fail(why, "the running havend is of an earlier release; run 'haven restart' first");
+        else
+                admin_fail(why, "%s", json_get_string(response, "error"));
+        json_decref(response);
+        return NULL;
+}
+
+bool havend_admin(const char *run_dir, const char *operation, char why[static WHY_SIZE])
+{
+        json_t *response =
+                havend_ask(run_dir, json_pack("{s:s, s:s}", "command", "admin", "operation", operation), why);
+        bool done = response != NULL;
+
+        json_decref(response);
+        return done;
+}
+
+static void keep_error(void *user, const char *file, int line, const char *text)
+{
+        admin_fail(user, "cannot read the configuration in effect from %s: %s", file, text);
+}
+
+struct config *havend_config(const char *run_dir, char why[static WHY_SIZE])
+{
+        char path[PATH_SIZE];
+        bool good;
+
+        if (path_join(run_dir, PATH_RUNNING, path) == 0)
+                return config_load_at_start(path, keep_error, why, &good);
+        admin_fail(why, "the path %s is too long", run_dir);
+        return NULL;
+}
+
+char *program_output(char *const *argv, bool *ret_success)
+{
+        char *environment[] = {CHILD_PATH_VARIABLE, NULL};
+        struct child_run run = {.argv = argv,
+                                .env = environment,
+                                .limit = span_s(60),
+                                .errors = true,
+                                .output = memory_new(OUTPUT_MAX, 1),
+                                .size = OUTPUT_MAX};
+        int error = child_run(&run);
+
+        if (error || run.status == -1)
+                text_format(run.output, OUTPUT_MAX, "%s: %s\n", argv[0],
+                            error ? strerror(-error) : "timed out after 60 s");
+        *ret_success = !error && run.status == 0;
+        return run.output;
+}
+
+char *haven_output(const char *run_dir, const char *const *words, bool *ret_success)
+{
+        char program[PATH_SIZE], socket[2 * PATH_SIZE], *argv[WORDS_MAX + 4] = {program, "-s", socket};
+
+        if (path_program("haven", program) != 0)
+                text_copy(program, sizeof(program), HAVEN_SBINDIR "/haven");
+        text_format(socket, sizeof(socket), "%s/%s", run_dir, PATH_SOCKET);
+        for (size_t i = 0; words[i]; i++) {
+                assert(i < WORDS_MAX);
+                argv[3 + i] = (char *)words[i];
+        }
+        return program_output(argv, ret_success);
+}

@@ -1,0 +1,138 @@
+/* Connection setup and message framing for haven-admin. A JSON message is split into parts that fit the
+ * encrypted stream. */
+#include "tools/admin/channel.h"
+
+#include "base/net/vrf.h"
+#include "config/node_overrides.h"
+#include "config/parser/syntax_tree.h"
+#include "net/heartbeat/key.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#define MESSAGE_MAX (192U << 20) /* enough for three base64-encoded snapshots of the maximum size */
+#define IDLE_MS     300000
+
+enum { TAG_PART = 1, TAG_LAST };
+
+/* Derives one stream secret from each cluster key. Returns the number of secrets, or 0 on failure. Outgoing
+ * connections use the first secret. */
+static size_t load_secrets(const struct config *c, struct wire_secret ret_secrets[static KEYS_MAX],
+                           char why[static WHY_SIZE])
+{
+        static const char purpose[] = "haven: administration 1";
+        struct keyring keys;
+
+        if (key_load(c->key_path, &keys, why) < 0)
+                return 0;
+        size_t count = keys.count;
+        for (size_t i = 0; i < count; i++)
+                crypto_generichash(ret_secrets[i].bytes, WIRE_SECRET, (const uint8_t *)purpose,
+                                   sizeof(purpose), keys.key[i].secret, KEY_BYTES);
+        key_wipe(&keys);
+        return count;
+}
+
+/* Opens a TCP connection from the local address `from` to `to`. The source address is set explicitly, because
+ * the peer accepts connections only from the addresses of cluster nodes. Returns a descriptor or a negative
+ * errno. */
+static int connect_from(const struct ip *from, const struct ip *to, uint16_t port)
+{
+        const struct timeval timeout = {.tv_sec = 2};
+        struct sockaddr_storage source, target;
+        socklen_t n = ip_to_sockaddr(from, 0, &source);
+        int fd = socket(from->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+        if (fd == -1)
+                return -errno;
+        ip_to_sockaddr(to, port, &target);
+        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+        if (vrf_bind(fd, vrf_of(from)) == 0 && bind(fd, (struct sockaddr *)&source, n) == 0 &&
+            connect(fd, (struct sockaddr *)&target, n) == 0)
+                return fd;
+        int error = errno == EINPROGRESS ? ETIMEDOUT : errno;
+        close(fd);
+        return -error;
+}
+
+struct wire *channel_connect(const struct config *c, int self, int node, char why[static WHY_SIZE])
+{
+        struct wire_secret secrets[KEYS_MAX];
+        struct wire *w = NULL;
+        char text[IP_TEXT];
+
+        if (load_secrets(c, secrets, why) == 0)
+                return NULL;
+        admin_fail(why, "the two nodes share no heartbeat link with IP addresses");
+        for (int link = 0; link < (int)c->link_count && !w; link++) {
+                const struct ip *from = config_link_local_ip(c, link, self);
+                const struct ip *to = node == self ? from : config_link_ip(c, link, node);
+                if (!from || !to || (node != self && !config_link_shared(c, link, self, node)))
+                        continue;
+                int fd = connect_from(from, to, config_admin_port(c));
+                w = fd < 0 ? NULL : wire_call(fd, secrets[0].bytes, 0);
+                int error = fd < 0 ? -fd : errno;
+                if (!w)
+                        admin_fail(why, "cannot connect to %s, TCP port %u: %s", ip_format(to, text),
+                                   config_admin_port(c), strerror(error));
+        }
+        sodium_memzero(secrets, sizeof(secrets));
+        return w;
+}
+
+struct wire *channel_accept(const struct config *c, int fd, char why[static WHY_SIZE])
+{
+        struct wire_secret secrets[KEYS_MAX];
+        size_t count = load_secrets(c, secrets, why), which;
+
+        if (count == 0) {
+                close(fd);
+                return NULL;
+        }
+        struct wire *w = wire_answer(fd, secrets, count, &which);
+        if (!w)
+                admin_fail(why, "%s", errno == EACCES ? "the peer has another cluster key" : strerror(errno));
+        sodium_memzero(secrets, sizeof(secrets));
+        return w;
+}
+
+void channel_send(struct wire *w, const json_t *message)
+{
+        char *text = json_dumps(message, JSON_COMPACT);
+
+        if (!text)
+                abort();
+        size_t size = strlen(text);
+        for (size_t done = 0, n; done < size; done += n) {
+                n = size - done < WIRE_CONTENT ? size - done : WIRE_CONTENT;
+                put_bytes(wire_begin(w, done + n == size ? TAG_LAST : TAG_PART, n), text + done, n);
+                wire_end(w);
+        }
+        (void)wire_flush(w);
+        sodium_memzero(text, size);
+        free(text);
+}
+
+json_t *channel_receive(struct wire *w)
+{
+        char *text = NULL;
+        size_t size = 0, total = 0;
+        FILE *to = open_memstream(&text, &size);
+        uint8_t tag = TAG_PART;
+        struct reader part;
+
+        if (!to)
+                abort();
+        while (tag == TAG_PART && total < MESSAGE_MAX && wire_wait(w, IDLE_MS) &&
+               wire_next(w, &tag, &part) == 0) {
+                size_t n = reader_left(&part);
+                total += n > 0 ? fwrite(get_bytes(&part, n), 1, n, to) : 0;
+        }
+        fclose(to);
+        json_t *message = tag == TAG_LAST ? json_loadb(text, size, 0, NULL) : NULL;
+        free(text);
+        return message;
+}

@@ -1,0 +1,99 @@
+/* Predicts the effects of `haven apply` on the groups by simulating their placement under the old and the new
+ * configuration. */
+#include "tools/admin/effects.h"
+
+#include "base/json.h"
+#include "base/text.h"
+#include "tools/cli/failure_simulation.h"
+#include "config/cluster_settings.h"
+#include "config/parser/syntax_tree.h"
+
+#include <stdlib.h>
+
+static void keep_healthy_case(void *user, const struct prove_case *c)
+{
+        if (c->failed_count == 0)
+                *(struct prove_case *)user = *c;
+}
+
+/* Computes where the groups run when all nodes are online. */
+static void place(const struct config *c, struct prove_case *ret_case)
+{
+        struct cluster_settings *settings = memory_new(1, sizeof(*settings));
+
+        settings_groups(c, settings);
+        settings->arbiter = c->node_count % 2 ? CLUSTER_ARBITER_ABSENT : CLUSTER_ARBITER_WEAK;
+        prove(settings, keep_healthy_case, ret_case);
+        free(settings);
+}
+
+static const char *preferred_node(const struct config *c, const struct prove_case *placed, int group)
+{
+        return placed->runs[group] ? c->node[__builtin_ctzll(placed->runs[group])].name : "";
+}
+
+static const char *owner_of(const json_t *status, const char *group)
+{
+        const json_t *groups = json_object_get(status, "groups");
+
+        for (size_t i = 0; i < json_array_size(groups); i++)
+                if (strcmp(json_get_string(json_array_get(groups, i), "name"), group) == 0)
+                        return json_get_string(json_array_get(groups, i), "node");
+        return "";
+}
+
+static void add(json_t *effects, const char *group, const char *effect, json_t *text)
+{
+        json_array_append_new(effects,
+                              json_pack("{s:s, s:s, s:o}", "group", group, "effect", effect, "text", text));
+}
+
+static json_t *restart_text(const json_t *resources)
+{
+        char text[1024] = "";
+        size_t used = 0;
+
+        if (json_array_size(resources) == 0)
+                return json_string(
+                        "can restart resources, because their order or their replication settings change");
+        for (size_t i = 0; i < json_array_size(resources); i++)
+                used += text_format(text + used, sizeof(text) - used, "%s%s", i ? ", " : "",
+                                    json_string_value(json_array_get(resources, i)));
+        return json_sprintf(
+                "starts, stops or restarts %s, and can restart the resources that are listed later", text);
+}
+
+json_t *effects_predict(const struct session *s, const struct config *fresh, const json_t *changed)
+{
+        struct prove_case *placed = memory_new(2, sizeof(*placed));
+        json_t *effects = json_array();
+
+        place(s->config, &placed[0]);
+        place(fresh, &placed[1]);
+        for (int i = 0; i < (int)fresh->group_count; i++) {
+                const struct config_group *g = &fresh->group[i];
+                int old = config_find_group(s->config, g->name);
+                const char *owner = g->everywhere ? "" : owner_of(s->status, g->name),
+                           *best = preferred_node(fresh, &placed[1], i);
+                int node = owner[0] ? config_find_node(fresh, owner) : -1;
+                const json_t *resources = json_object_get(changed, g->name);
+
+                if (old < 0)
+                        add(effects, g->name, "added", json_string("is added"));
+                else if (owner[0] && (node < 0 || !memchr(g->node, node, g->node_count)))
+                        add(effects, g->name, "moves", json_sprintf("moves away from %s", owner));
+                else if (owner[0] && best[0] && g->failback != FAILBACK_MANUAL && strcmp(best, owner) != 0 &&
+                         strcmp(best, preferred_node(s->config, &placed[0], old)) != 0)
+                        add(effects, g->name, "moves",
+                            json_sprintf("moves from %s to %s if that node is eligible", owner, best));
+                else if (resources)
+                        add(effects, g->name, "restarts", restart_text(resources));
+                else
+                        add(effects, g->name, "stays", json_string("is not interrupted"));
+        }
+        for (size_t i = 0; i < s->config->group_count; i++)
+                if (config_find_group(fresh, s->config->group[i].name) < 0)
+                        add(effects, s->config->group[i].name, "removed", json_string("is removed"));
+        free(placed);
+        return effects;
+}

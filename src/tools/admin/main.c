@@ -1,0 +1,54 @@
+/* The entry point of haven-admin, which selects one of the modes that admin.h describes:
+ *
+ *     haven-admin serve|sync OPTIONS-OF-HAVEND
+ *     haven-admin COMMAND RUN-DIR ARGUMENTS-AS-JSON */
+#include "tools/admin/admin.h"
+
+#include "base/log.h"
+#include "base/text.h"
+
+#include <signal.h>
+#include <sodium.h>
+
+static const struct {
+        const char *name;
+        bool (*run)(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+} commands[] = {
+        {"apply", apply_main},       {"confirm", confirm_main}, {"history", history_main},
+        {"rotate-key", rotate_main}, {"report", report_main},
+};
+
+static int run_command(size_t i, const char *run_dir, const char *arguments)
+{
+        char why[WHY_SIZE], *rest = why;
+        json_t *a = json_loads(arguments, 0, NULL);
+        bool good = commands[i].run(run_dir, a, why);
+
+        json_decref(a);
+        if (fflush(stdout) != 0 && good)
+                good = admin_fail(why, "the command succeeded, but its output could not be written");
+        for (char *line; !good && (line = strsep(&rest, "\n"));)
+                if (line[0])
+                        fprintf(stderr, "haven: %s\n", text_clean(line));
+        return good ? 0 : 1;
+}
+
+int main(int argc, char **argv)
+{
+        struct options o;
+
+        signal(SIGPIPE, SIG_IGN);
+        if (sodium_init() < 0)
+                return 1;
+        for (size_t i = 0; argc == 4 && i < COUNT(commands); i++)
+                if (strcmp(argv[1], commands[i].name) == 0)
+                        return run_command(i, argv[2], argv[3]);
+        bool serve = argc > 1 && strcmp(argv[1], "serve") == 0,
+             sync = argc > 1 && strcmp(argv[1], "sync") == 0;
+        if ((!serve && !sync) || options_parse(argc - 1, argv + 1, stdout, stderr, &o) != OPTIONS_RUN) {
+                fputs("haven-admin is started by haven and havend, and cannot be run directly\n", stderr);
+                return 2;
+        }
+        log_open("haven-admin", o.foreground, LOG_LEVEL_INFO);
+        return serve ? serve_main(&o) : sync_main(&o);
+}

@@ -1,0 +1,83 @@
+/* Masks secrets for `haven report`. A word counts as secret if it occurs more often in the full text of the
+ * configuration than in the output of config_print_for_all(), which omits the secrets. */
+#include "tools/admin/mask_secrets.h"
+
+#include "base/json.h"
+#include "config/output/secret.h"
+#include "config/parser/syntax_tree.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* Minimum length of a masked word. Shorter words occur everywhere, and masking them would make the text
+ * unreadable. */
+#define WORD_MIN 4
+
+/* Returns the length of the word at the start of `text`. Words contain no punctuation, because quoting and
+ * escaping change only punctuation. A word is therefore found regardless of how its secret was quoted. */
+static size_t word_length(const char *text)
+{
+        size_t n = 0;
+
+        while (isalnum((unsigned char)text[n]) || (unsigned char)text[n] >= 0x80)
+                n++;
+        return n;
+}
+
+/* Adds `step` to counts[WORD] for each word in `text` that has at least WORD_MIN characters. */
+static void count_words(json_t *counts, const char *text, int step)
+{
+        for (size_t n; *text; text += n ? n : 1) {
+                n = word_length(text);
+                if (n < WORD_MIN)
+                        continue;
+                char *word = strndup(text, n);
+                json_object_set_new_nocheck(counts, word,
+                                            json_integer(json_get_integer(counts, word) + step));
+                free(word);
+        }
+}
+
+json_t *mask_words(const struct config *c)
+{
+        json_t *counts = json_object(), *count;
+        char *public = NULL;
+        const char *word;
+        size_t size;
+        void *next;
+        FILE *to = open_memstream(&public, &size);
+
+        if (!to)
+                abort();
+        config_print_for_all(c, to);
+        fclose(to);
+        count_words(counts, c->text, 1);
+        count_words(counts, public, -1);
+        free(public);
+        json_object_foreach_safe(counts, next, word, count)
+        {
+                if (json_integer_value(count) <= 0)
+                        json_object_del(counts, word);
+        }
+        return counts;
+}
+
+char *mask_text(const json_t *words, const char *text)
+{
+        char *masked = memory_new(strlen(text) + 1, 1), *to = masked;
+
+        _Static_assert(sizeof(SECRET_SIGN) <= WORD_MIN, "the text never grows");
+        for (size_t n; *text; text += n) {
+                n = word_length(text) ? word_length(text) : 1;
+                memcpy(to, text, n);
+                to[n] = '\0';
+                if (json_object_get(words, to))
+                        to = stpcpy(to, SECRET_SIGN);
+                else if (to > masked && to[-1] == '\\' &&
+                         json_object_get(words, to + 1)) /* a word that follows a JSON escape such as \n */
+                        to = stpcpy(to + 1, SECRET_SIGN);
+                else
+                        to += n;
+        }
+        return masked;
+}

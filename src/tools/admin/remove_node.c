@@ -1,0 +1,204 @@
+/* A small editor that deletes a node from configuration text. It first overwrites the bytes to delete with a
+ * marker, and then removes all marked bytes in one pass. */
+
+/* Deletes a node from the text of a configuration file, for haven-admin. The text is edited token by token,
+ * so that the remaining comments and the layout are preserved. */
+#include "tools/admin/remove_node.h"
+
+#include "config/parser/scanner.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define BLANKS " \t\r"
+#define SIGNS  "{}()=,+"
+/* marks a byte of `text` for deletion; scan() rejects files that already contain this byte */
+#define DELETED '\1'
+
+struct editor {
+        char *text;
+        char *code; /* a copy of `text` with spaces in place of comments */
+        const char *node;
+};
+
+/* Returns the position after the token. A token is a pointer into `code`; at the end of the text, it points
+ * to the terminating NUL. */
+static const char *token_end(const char *token)
+{
+        if (*token == '"' || *token == '\'') {
+                const char *at = token + 1;
+                while (*at != *token)
+                        at += *at == '\\' ? 2 : 1;
+                return at + 1;
+        }
+        size_t length = strcspn(token, BLANKS "\n\"'" SIGNS);
+        return token + (length == 0 && *token ? 1 : length);
+}
+
+static const char *skip_space(const char *at)
+{
+        return at + strspn(at, BLANKS "\n");
+}
+
+static const char *next_token(const char *token)
+{
+        return skip_space(token_end(token));
+}
+
+/* Returns whether the token, without its quotes, is `word` or has the form `word`=VALUE. */
+static bool token_is(const char *token, const char *word)
+{
+        bool quoted = *token == '"' || *token == '\'';
+        size_t length = strlen(word);
+
+        return strncmp(token + quoted, word, length) == 0 &&
+               (token + length + 2 * quoted == token_end(token) || token[quoted + length] == '=');
+}
+
+/* Returns the last token of a block in braces, or the token itself if it does not begin a block. */
+static const char *last_token(const char *token)
+{
+        for (int depth = 0; *token; token = next_token(token)) {
+                depth += (*token == '{') - (*token == '}');
+                if (depth <= 0)
+                        break;
+        }
+        return token;
+}
+
+/* Returns the token after the next "`word` =" or "`word` +=" in the same section, or NULL. */
+static const char *find_setting(const char *token, const char *word)
+{
+        for (; *token && *token != '}'; token = next_token(last_token(token))) {
+                const char *sign = next_token(token);
+                if (*sign == '+')
+                        sign = next_token(sign);
+                if (*sign == '=' && token_is(token, word))
+                        return next_token(sign);
+        }
+        return NULL;
+}
+
+/* Returns the value with the given index of the setting `word` in the section that begins at `body`, or
+ * NULL. */
+static const char *find_value(const char *body, const char *word, int index)
+{
+        for (const char *list = find_setting(body, word); list; list = find_setting(list, word))
+                for (const char *at = list, *last = last_token(list); *at && at <= last; at = next_token(at))
+                        if (!strchr(SIGNS, *at) && index-- == 0)
+                                return at;
+        return NULL;
+}
+
+/* Returns the index of the value of the setting `word` that names the node, or -1. */
+static int find_node(const struct editor *e, const char *body, const char *word)
+{
+        const char *value;
+
+        for (int i = 0; (value = find_value(body, word, i)); i++)
+                if (token_is(value, e->node))
+                        return i;
+        return -1;
+}
+
+static void delete_range(struct editor *e, const char *from, const char *to)
+{
+        for (; from < to; from++)
+                if (*from != '\n')
+                        e->text[from - e->code] = DELETED;
+}
+
+/* Deletes a value and one adjacent comma. A value without an adjacent comma is the only one in its list, and
+ * is not deleted. */
+static void delete_value(struct editor *e, const char *value)
+{
+        if (!value)
+                return;
+        const char *after = next_token(value), *before = value - 1;
+        while (strchr(BLANKS "\n", *before))
+                before--;
+        if (*after == ',') {
+                delete_range(e, value, after + 1 + strspn(e->text + (after + 1 - e->code), " \t"));
+        } else if (*before == ',') {
+                bool adjacent = before + 1 + strspn(e->text + (before + 1 - e->code), " \t") == value;
+                delete_range(e, before, adjacent ? value : before + 1);
+                delete_range(e, value, token_end(value));
+        }
+}
+
+/* Deletes the node from the list `word`. Also deletes the value with the given index from the list `other`,
+ * if that value exists. */
+static void delete_from_lists(struct editor *e, const char *body, const char *word, const char *other,
+                              int index)
+{
+        delete_value(e, find_value(body, word, find_node(e, body, word)));
+        delete_value(e, find_value(body, other, index));
+}
+
+/* Deletes the node from one section, or deletes the whole section. `type` is the section's first token, and
+ * `brace` is its opening brace. */
+static void edit_section(struct editor *e, const char *type, const char *brace)
+{
+        const char *body = next_token(brace);
+        bool fence = token_is(type, "fence");
+
+        if ((token_is(type, "node") && token_is(next_token(type), e->node)) ||
+            (fence && find_node(e, body, "node") == 0 && !find_value(body, "node", 1)))
+                delete_range(e, type, token_end(last_token(brace)));
+        else if (fence)
+                delete_from_lists(e, body, "node", "plug", find_node(e, body, "plug"));
+        else if (token_is(type, "group"))
+                delete_from_lists(e, body, "nodes", "preference", find_node(e, body, "nodes"));
+}
+
+/* Returns whether a deletion has left nothing on the line except, at most, a comment. Such a comment
+ * described the deleted text. C-style comments are kept, because they can span lines. */
+static bool is_emptied(const char *line, size_t length)
+{
+        const char *rest = line + strspn(line, BLANKS "\1");
+
+        return memchr(line, DELETED, length) && (strchr("\n#", *rest) || strncmp(rest, "//", 2) == 0);
+}
+
+static void compact(char *text, bool keep_lines)
+{
+        char *to = text;
+
+        for (const char *line = text, *end; *line; line = end) {
+                end = strchrnul(line, '\n');
+                end += *end == '\n';
+                if (!keep_lines && is_emptied(line, (size_t)(end - line)))
+                        continue;
+                for (; line < end; line++)
+                        if (*line != DELETED)
+                                *to++ = *line;
+        }
+        *to = '\0';
+}
+
+static void edit_sections(struct editor *e)
+{
+        for (const char *type = skip_space(e->code), *at = type; *at; at = next_token(at)) {
+                if (*at == '{') {
+                        edit_section(e, type, at);
+                        at = last_token(at);
+                }
+                if (*at == '}' || *at == ')')
+                        type = next_token(at);
+        }
+}
+
+char *remove_node_from_text(const char *text, const char *node, bool keep_lines)
+{
+        struct editor e = {.text = memory_text(text), .code = memory_text(text), .node = node};
+        struct tree t;
+
+        tree_init(&t, "root");
+        if (scan(e.code, &t, tree_add_file(&t, "configuration"))) {
+                edit_sections(&e);
+                compact(e.text, keep_lines);
+        }
+        tree_done(&t);
+        free(e.code);
+        return e.text;
+}

@@ -1,0 +1,155 @@
+/* `haven rotate-key`: takes all nodes through the three steps of a key rotation (net/heartbeat/key.h).
+ *
+ * A step begins only when all nodes have finished the previous one. Any two nodes are therefore at most one
+ * step apart, and always have a key in common. Before the first step, the command sends this node's keys to
+ * all nodes. If an earlier rotation was interrupted, this brings all nodes to the same step, from which the
+ * rotation continues. */
+#include "tools/admin/rotate_key.h"
+
+#include "tools/admin/session.h"
+#include "base/json.h"
+#include "net/heartbeat/key.h"
+
+#include <sodium.h>
+#include <time.h>
+#include <unistd.h>
+
+static json_t *encode(const struct keyring *keys)
+{
+        char hex[2 * KEY_BYTES + 1];
+        json_t *array = json_array();
+
+        for (size_t i = 0; i < keys->count; i++)
+                json_array_append_new(
+                        array, json_pack("{s:I, s:s}", "number", (json_int_t)keys->key[i].number, "secret",
+                                         sodium_bin2hex(hex, sizeof(hex), keys->key[i].secret, KEY_BYTES)));
+        sodium_memzero(hex, sizeof(hex));
+        return array;
+}
+
+static bool decode(const json_t *array, struct keyring *ret_keys)
+{
+        ret_keys->count = json_array_size(array);
+        if (ret_keys->count < 1 || ret_keys->count > KEYS_MAX)
+                return false;
+        for (size_t i = 0; i < ret_keys->count; i++) {
+                const char *hex = json_get_string(json_array_get(array, i), "secret");
+                size_t n = 0;
+                ret_keys->key[i].number = (uint32_t)json_get_integer(json_array_get(array, i), "number");
+                if (sodium_hex2bin(ret_keys->key[i].secret, KEY_BYTES, hex, strlen(hex), NULL, &n, NULL) !=
+                            0 ||
+                    n != KEY_BYTES)
+                        return false;
+        }
+        return true;
+}
+
+static bool replace_keys(const char *run_dir, const char *path, const struct keyring *old,
+                         const struct keyring *fresh, char why[static WHY_SIZE])
+{
+        int error = key_save(path, fresh);
+
+        if (error)
+                return admin_fail(why, "cannot write %s: %s", path, strerror(-error));
+        json_t *response = havend_ask(run_dir, json_pack("{s:s}", "command", "reload"), why);
+        bool good = response != NULL;
+        if (!good)
+                (void)key_save(path, old);
+        json_decref(response);
+        return good;
+}
+
+bool rotate_install(const char *run_dir, const json_t *keys, char why[static WHY_SIZE])
+{
+        struct config *c = havend_config(run_dir, why);
+        struct keyring old = {0}, fresh = {0};
+        bool good = c && key_load(c->key_path, &old, why) == 0 &&
+                    (decode(keys, &fresh) || admin_fail(why, "the received keys are malformed")) &&
+                    replace_keys(run_dir, c->key_path, &old, &fresh, why);
+
+        key_wipe(&old);
+        key_wipe(&fresh);
+        config_free(c);
+        return good;
+}
+
+/* Checks that every node is online, and that its configuration files match its running configuration. The
+ * rotation reloads each node, and these reloads must not put pending edits into effect. */
+static bool all_are_ready(const struct session *s, char why[static WHY_SIZE])
+{
+        for (int i = 0; i < s->count; i++) {
+                const struct session_node *n = &s->node[i];
+                if (!n->response)
+                        return admin_fail(
+                                why, "node %s is offline and would be locked out; all nodes must be online",
+                                n->name);
+                if (strcmp(json_get_string(n->response, "running"),
+                           json_get_string(json_object_get(n->response, "disk"), "digest")) != 0)
+                        return admin_fail(
+                                why,
+                                "node %s: %s has changes that are not in effect; apply or undo them first",
+                                n->name, json_get_string(n->response, "path"));
+        }
+        return true;
+}
+
+static bool distribute(struct session *s, const struct keyring *keys, char why[static WHY_SIZE])
+{
+        return session_ask_all(s, json_pack("{s:s, s:o}", "op", "keys", "keys", encode(keys)), why) ||
+               admin_fail(
+                       why,
+                       "%s\nthe rotation is incomplete, but all nodes still have a key in common; run 'haven rotate-key' again",
+                       why);
+}
+
+/* A node keeps sending with the old key until a heartbeat in each direction has shown that its peer has the
+ * new one (net/heartbeat/key_choice.h). Removing the old key earlier would make the peer drop those heartbeats.
+ * Each node must also have rewritten its record on a shared disk. */
+static void wait_until_old_key_is_unused(const struct config *c)
+{
+        bool disk = c->arbiter.kind == ARBITER_DISK || config_pill_device(c);
+        span wait = span_add(span_times(c->heartbeat, 4), span_s(disk ? 2 : 1));
+
+        nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, NULL);
+}
+
+/* Performs the remaining steps of the rotation. With a witness, stops after one step: a witness is not a
+ * node, so the operator must copy the key file to it between the steps. */
+static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char why[static WHY_SIZE])
+{
+        bool witness = s->config->arbiter.kind == ARBITER_WITNESS;
+
+        if (!distribute(s, keys, why))
+                return false;
+        do {
+                const char *step = key_rotate(keys);
+                if (keys->count == 1)
+                        wait_until_old_key_is_unused(s->config);
+                if (!distribute(s, keys, why))
+                        return false;
+                if (!quiet)
+                        puts(step);
+        } while (keys->count > 1 && !witness);
+        if (witness && !quiet)
+                printf("now copy %s to the witness and restart the witness%s\n", s->config->key_path,
+                       keys->count > 1 ? "; then run 'haven rotate-key' again" : "");
+        return true;
+}
+
+bool rotate_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+{
+        struct session *s = session_new(run_dir, why);
+        struct keyring keys = {0};
+        bool good = s && session_connect(s, true, why) && session_lock(s, why) && all_are_ready(s, why) &&
+                    key_load(s->config->key_path, &keys, why) == 0 &&
+                    take_steps(s, &keys, json_get_bool(a, "json"), why);
+
+        if (good && json_get_bool(a, "json")) {
+                json_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", keys.count == 1);
+                print_json(result);
+                json_decref(result);
+        }
+        key_wipe(&keys);
+        session_free(s);
+        return good;
+}

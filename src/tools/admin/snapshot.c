@@ -1,0 +1,209 @@
+/* Creates and compares snapshots of the configuration files for haven-admin. */
+#include "tools/admin/snapshot.h"
+
+#include "tools/admin/remove_node.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "config/parser/parser.h"
+#include "config/parser/source_file.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define TOTAL_MAX (16 << 20) /* maximum total size of all files, in bytes */
+
+static void print_error(void *user, const char *file, int line, const char *text)
+{
+        config_print_mistake(stderr, file, line, text);
+}
+
+static void ignore_error(void *user, const char *file, int line, const char *text)
+{
+}
+
+static int directory_length(const char *path)
+{
+        const char *slash = strrchr(path, '/');
+
+        return slash ? (int)(slash + 1 - path) : 0;
+}
+
+/* Appends the main file and its included files to the array `files`. Returns their total size, or -1 if a
+ * file had to be left out. */
+static ssize_t read_files(const char *path, json_t *files)
+{
+        size_t prefix = (size_t)directory_length(path), total = 0;
+        bool complete = true;
+        char why[SOURCE_WHY];
+        struct tree t;
+
+        tree_init(&t, "root");
+        read_path(&t, path);
+        for (size_t i = 0; i < t.file_count; i++) {
+                const char *name = strncmp(path, t.file[i], prefix) == 0 ? t.file[i] + prefix : t.file[i];
+                char *text = source_read(t.file[i], why);
+                struct stat st;
+                complete &= text && stat(t.file[i], &st) == 0 &&
+                            json_array_append_new(files, json_pack("{s:s, s:i, s:o}", "name", i ? name : "",
+                                                                   "mode", (int)(st.st_mode & 0644), "text",
+                                                                   encoded_text(text))) == 0;
+                total += text ? strlen(text) : 0;
+                free(text);
+        }
+        tree_done(&t);
+        return complete ? (ssize_t)total : -1;
+}
+
+json_t *snapshot_digest(const struct config *c)
+{
+        return json_sprintf("%016" PRIx64, c->digest);
+}
+
+/* Builds a snapshot, and consumes `files`. `c` is NULL if the files have errors. */
+static json_t *make(const struct config *c, json_t *files)
+{
+        if (!c)
+                return json_pack("{s:s, s:s, s:o}", "digest", "", "flat", "", "files", files);
+        char *text = config_text_as_meant(c), *flat;
+        if (asprintf(&flat, SNAPSHOT_FLAT_MARK "%s", text) < 0)
+                abort();
+        json_t *snapshot = json_pack("{s:o, s:o, s:o}", "digest", snapshot_digest(c), "flat",
+                                     encoded_text(flat), "files", files);
+        free(flat);
+        free(text);
+        return snapshot;
+}
+
+static void add_warnings(struct config *c, json_t *notes)
+{
+        for (char *line, *rest = c->notes; (line = strsep(&rest, "\n"));)
+                if (line[0])
+                        json_array_append_new(notes, json_sprintf("warning: %s", text_clean(line)));
+}
+
+json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE])
+{
+        json_t *files = json_array(), *again = json_array(), *snapshot = NULL;
+        ssize_t total = read_files(path, files);
+        struct config *c = total > TOTAL_MAX ? NULL : config_load(path, print_error, NULL);
+
+        if (total > TOTAL_MAX)
+                admin_fail(why, "%s and its included files are larger than %d MiB", path, TOTAL_MAX >> 20);
+        else if (!c)
+                admin_fail(why, "%s has errors", path);
+        else if (total < 0)
+                admin_fail(why, "%s includes a file that is unreadable or whose name is not UTF-8", path);
+        else if (read_files(path, again) < 0 || !json_equal(files, again))
+                admin_fail(why, "%s changed while it was being read; try again", path);
+        else
+                snapshot = make(c, json_incref(files));
+        if (snapshot)
+                add_warnings(c, notes);
+        json_decref(files);
+        json_decref(again);
+        config_free(c);
+        return snapshot;
+}
+
+json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
+                              char why[static WHY_SIZE])
+{
+        char *old = decoded_text(json_object_get(snapshot_file(disk, ""), "text")),
+             *text = remove_node_from_text(old, node, false);
+        struct config *c = config_parse(text, path, ignore_error, NULL);
+        json_t *snapshot = NULL;
+
+        if (c && config_find_node(c, node) < 0) {
+                json_t *files = json_deep_copy(json_object_get(disk, "files"));
+                json_object_set_new(json_array_get(files, 0), "text", encoded_text(text));
+                snapshot = make(c, files);
+        } else {
+                /* Keep the line numbers, so that the errors refer to the original file. */
+                char *numbered = remove_node_from_text(old, node, true);
+                config_free(config_parse(numbered, path, print_error, NULL));
+                free(numbered);
+                admin_fail(
+                        why,
+                        "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",
+                        node, c ? "its section is in an included file" : "that would cause the errors above");
+        }
+        config_free(c);
+        free(text);
+        free(old);
+        return snapshot;
+}
+
+json_t *snapshot_of_disk(const char *path)
+{
+        json_t *files = json_array();
+        bool good;
+        struct config *c =
+                read_files(path, files) < 0 ? NULL : config_load_at_start(path, ignore_error, NULL, &good);
+        json_t *snapshot = make(c, files);
+
+        config_free(c);
+        return snapshot;
+}
+
+json_t *snapshot_of_config(const struct config *c)
+{
+        json_t *snapshot = make(c, json_array());
+
+        json_array_append_new(json_object_get(snapshot, "files"),
+                              json_pack("{s:s, s:i, s:O}", "name", "", "mode", 0600, "text",
+                                        json_object_get(snapshot, "flat")));
+        return snapshot;
+}
+
+const json_t *snapshot_file(const json_t *snapshot, const char *name)
+{
+        const json_t *files = json_object_get(snapshot, "files");
+
+        for (size_t i = 0; i < json_array_size(files); i++)
+                if (strcmp(json_get_string(json_array_get(files, i), "name"), name) == 0)
+                        return json_array_get(files, i);
+        return NULL;
+}
+
+bool snapshot_same(const json_t *a, const json_t *b)
+{
+        const json_t *files = json_object_get(a, "files");
+
+        if (!a || !b || json_array_size(files) != json_array_size(json_object_get(b, "files")))
+                return false;
+        for (size_t i = 0; i < json_array_size(files); i++) {
+                const json_t *file = json_array_get(files, i),
+                             *other = snapshot_file(b, json_get_string(file, "name"));
+                if (!other || strcmp(json_get_string(file, "text"), json_get_string(other, "text")) != 0)
+                        return false;
+        }
+        return true;
+}
+
+bool snapshot_matches(const json_t *snapshot, const struct config *c)
+{
+        json_t *digest = snapshot_digest(c);
+        bool matches = json_equal(digest, json_object_get(snapshot, "digest"));
+
+        json_decref(digest);
+        return matches;
+}
+
+const char *snapshot_path(const char *main, const json_t *file, char path[static PATH_MAX])
+{
+        const char *name = json_get_string(file, "name");
+
+        text_format(path, PATH_MAX, "%.*s%s", name[0] && name[0] != '/' ? directory_length(main) : 0, main,
+                    name[0] ? name : main);
+        return path;
+}
+
+struct config *snapshot_config(const json_t *snapshot)
+{
+        char *text = decoded_text(json_object_get(snapshot, "flat"));
+        struct config *c = config_parse(text, "configuration", ignore_error, NULL);
+
+        free(text);
+        return c;
+}

@@ -1,0 +1,180 @@
+/* `haven report`: collects the state of all nodes into a tar archive for a support request. */
+#include "tools/admin/support_report.h"
+
+#include "tools/admin/mask_secrets.h"
+#include "tools/admin/session.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "config/output/secret.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define BLOCK 512
+
+static const struct source {
+        const char *file;
+        bool haven; /* true: `words` are arguments of haven(8); false: they are a whole command line */
+        const char *words[10];
+} sources[] = {
+        {"version.txt", true, {"version"}},
+        {"status.txt", true, {"status", "--links"}},
+        {"status.json", true, {"status", "--json"}},
+        {"problems.txt", true, {"health"}},
+        {"checks.txt", true, {"checks"}},
+        {"events.txt", true, {"events", "-n", "1000"}},
+        {"log.txt",
+         false,
+         {"/usr/bin/env", "journalctl", "--no-pager", "-o", "short-iso-precise", "-n", "10000", "-u",
+          "havend"}},
+        {"kernel.txt", false, {"/usr/bin/env", "uname", "-a"}},
+        {"system.txt", false, {"/usr/bin/env", "cat", "/etc/os-release"}},
+        {"addresses.txt", false, {"/usr/bin/env", "ip", "address"}},
+};
+
+static void add_masked(json_t *files, const char *name, const json_t *words, char *text)
+{
+        char *masked = mask_text(words, redact(text));
+
+        json_object_set_new(files, name, encoded_text(masked));
+        free(masked);
+}
+
+json_t *report_collect(const char *run_dir, char why[static WHY_SIZE])
+{
+        struct config *c = havend_config(run_dir, why);
+        char *text = NULL;
+        size_t size;
+
+        if (!c)
+                return NULL;
+        secret_register(c);
+        json_t *files = json_object(), *words = mask_words(c);
+        FILE *to = open_memstream(&text, &size);
+        if (!to)
+                abort();
+        config_print_for_all(c, to);
+        fclose(to);
+        add_masked(files, "haven.conf", words, text);
+        free(text);
+        for (const struct source *s = sources; s < sources + COUNT(sources); s++) {
+                bool success; /* Ignored, because the output of a failed command says why it failed. */
+                text = s->haven ? haven_output(run_dir, s->words, &success)
+                                : program_output((char *const *)s->words, &success);
+                add_masked(files, s->file, words, text);
+                free(text);
+        }
+        json_decref(words);
+        config_free(c);
+        return json_pack("{s:o}", "files", files);
+}
+
+/* --- the archive, in the ustar format of POSIX --- */
+
+static void write_member(FILE *to, const char *node, const char *name, const char *text)
+{
+        static const char padding[BLOCK];
+        char header[BLOCK] = {0};
+        size_t size = strlen(text);
+        unsigned sum = 0;
+
+        text_format(header, 100, "haven-report/%s/%s", node, name);
+        text_format(header + 100, 8, "%07o", 0600U); /* mode */
+        text_format(header + 108, 8, "%07o", 0U);    /* owner */
+        text_format(header + 116, 8, "%07o", 0U);    /* group */
+        text_format(header + 124, 12, "%011zo", size);
+        text_format(header + 136, 12, "%011llo", (unsigned long long)time(NULL));
+        memset(header + 148, ' ', 8);
+        header[156] = '0';
+        text_copy(header + 257, 6, "ustar");
+        memset(header + 263, '0', 2); /* version */
+        for (size_t i = 0; i < BLOCK; i++)
+                sum += (unsigned char)header[i];
+        text_format(header + 148, 7, "%06o", sum);
+        fwrite(header, 1, BLOCK, to);
+        fwrite(text, 1, size, to);
+        fwrite(padding, 1, (BLOCK - size % BLOCK) % BLOCK, to);
+}
+
+static void write_node(FILE *to, const struct session_node *n)
+{
+        const char *name;
+        json_t *value;
+
+        if (!n->response)
+                write_member(to, n->name, "missing.txt", n->why);
+        json_object_foreach(json_object_get(n->response, "files"), name, value)
+        {
+                char *text = decoded_text(value);
+                if (text_is_name(name))
+                        write_member(to, n->name, name, text);
+                free(text);
+        }
+}
+
+static void gather(struct session *s)
+{
+        char ignored[WHY_SIZE];
+
+        for (int i = 0; i < s->count; i++)
+                if (s->node[i].online)
+                        admin_fail(
+                                s->node[i].why,
+                                "not collected, because of the setting 'apply = no' or an earlier release");
+        if (s->config->apply != APPLY_NO)
+                (void)session_connect(s, false, ignored);
+        (void)session_ask_all(s, json_pack("{s:s}", "op", "report"), ignored);
+        s->node[s->self].response = report_collect(s->run_dir, s->node[s->self].why);
+}
+
+static void print_result(const struct session *s, const char *path, bool json)
+{
+        json_t *missing = json_object(),
+               *result = json_pack("{s:o, s:o}", "file", display_text(path), "missing", missing);
+
+        for (int i = 0; i < s->count; i++) {
+                if (s->node[i].response)
+                        continue;
+                json_object_set_new(missing, s->node[i].name, display_text(s->node[i].why));
+                if (!json)
+                        printf("node %s is missing from the report: %s\n", s->node[i].name, s->node[i].why);
+        }
+        if (json)
+                print_json(result);
+        else
+                printf("wrote %s; secrets from the configuration are masked, but review the logs before you share it\n",
+                       path);
+        json_decref(result);
+}
+
+bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+{
+        static const char end[2 * BLOCK];
+        const char *path = json_get_string(a, "file");
+        struct session *s = session_new(run_dir, why);
+
+        if (!s)
+                return false;
+        int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        FILE *to = fd == -1 ? NULL : fdopen(fd, "w");
+        bool good = to != NULL;
+        if (to) {
+                gather(s);
+                for (int i = 0; i < s->count; i++)
+                        write_node(to, &s->node[i]);
+                fwrite(end, 1, sizeof(end), to);
+                good = !ferror(to);
+                good &= fclose(to) == 0;
+        }
+        if (good)
+                print_result(s, path, json_get_bool(a, "json"));
+        else
+                admin_fail(why, "cannot write %s: %s", path, strerror(errno));
+        if (!good && fd != -1)
+                unlink(path);
+        session_free(s);
+        return good;
+}

@@ -1,0 +1,160 @@
+/* Finds, describes and runs OCF resource agents for `haven agents` and `haven check`. */
+#include "tools/cli/agents/agents.h"
+
+#include "base/child/run.h"
+#include "config/schema/schema.h"
+#include "state/paths.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define DESCRIPTION (1 << 20)
+/* timeout for the helper haven-agent, which runs the OCF agent with a shorter timeout of its own */
+#define LIMIT span_s(60)
+
+static int by_name(const void *a, const void *b)
+{
+        return strcasecmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Appends the executables in the provider's directory to the list. Other files are skipped, because some
+ * packages install a library next to their agents. */
+static void add_provider(char ***list, size_t *count, const char *provider)
+{
+        char path[AGENT_PATH + NAME_MAX];
+        struct dirent *e;
+        struct stat st;
+
+        snprintf(path, sizeof(path), "%s/resource.d/%s", agent_root(), provider);
+        DIR *dir = opendir(path);
+        while (dir && (e = readdir(dir))) {
+                if (e->d_name[0] == '.' || fstatat(dirfd(dir), e->d_name, &st, 0) == -1 ||
+                    !S_ISREG(st.st_mode) || !(st.st_mode & S_IXUSR))
+                        continue;
+                *list = realloc(*list, (*count + 2) * sizeof(**list));
+                if (!*list || asprintf(&(*list)[(*count)++], "%s:%s", provider, e->d_name) == -1)
+                        abort();
+        }
+        if (dir)
+                closedir(dir);
+}
+
+char **agents_installed(void)
+{
+        char path[AGENT_PATH], **list = calloc(1, sizeof(*list));
+        size_t count = 0;
+        struct dirent *e;
+
+        snprintf(path, sizeof(path), "%s/resource.d", agent_root());
+        DIR *dir = opendir(path);
+        while (dir && (e = readdir(dir)))
+                if (e->d_name[0] != '.')
+                        add_provider(&list, &count, e->d_name);
+        if (dir)
+                closedir(dir);
+        if (!list)
+                abort();
+        list[count] = NULL;
+        qsort(list, count, sizeof(*list), by_name);
+        return list;
+}
+
+void agents_free(char **list)
+{
+        for (char **l = list; *l; l++)
+                free(*l);
+        free(list);
+}
+
+const char *agents_meant(char *const *list, const char *agent)
+{
+        size_t count = 0;
+
+        while (list[count])
+                count++;
+        return nearest(agent, (const char *const *)list, count);
+}
+
+json_t *agents_describe(const char *agent, char why[static AGENTS_WHY])
+{
+        char path[PATH_SIZE], root[PATH_SIZE + 16];
+        json_t *meta = NULL;
+
+        int error = path_program("haven-agent", path);
+        snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root());
+        struct child_run run = {.argv = (char *[]){path, "describe", (char *)agent, NULL},
+                                .env = (char *[]){root, NULL},
+                                .limit = LIMIT,
+                                .errors = true,
+                                .output = malloc(DESCRIPTION),
+                                .size = DESCRIPTION};
+        if (!run.output)
+                abort();
+        error = error ? error : child_run(&run);
+        if (error)
+                snprintf(why, AGENTS_WHY,
+                         "cannot run haven-agent: %s; check that haven is installed completely",
+                         strerror(-error));
+        else if (run.status != 0)
+                snprintf(why, AGENTS_WHY, "%.*s", (int)strcspn(run.output, "\n"), run.output);
+        else if (!(meta = json_loads(run.output, 0, NULL)))
+                snprintf(
+                        why, AGENTS_WHY,
+                        "haven-agent returned invalid JSON; check that haven and haven-agent are of the same release");
+        free(run.output);
+        return meta;
+}
+
+span agents_time(const json_t *meta, const char *action, span otherwise)
+{
+        const json_t *a;
+        size_t i;
+
+        json_array_foreach(json_object_get(meta, "actions"), i, a)
+        {
+                const char *name = json_string_value(json_object_get(a, "name"));
+                json_int_t ms = json_integer_value(json_object_get(a, "timeout"));
+                if (name && strcmp(name, action) == 0 && ms > 0)
+                        return span_ms(ms);
+        }
+        return otherwise;
+}
+
+int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
+{
+        static char output[65536];
+        char path[AGENT_PATH];
+        struct child_run run = {.argv = (char *[]){path, (char *)c->action, NULL},
+                                .env = agent_environment(c),
+                                .limit = c->timeout,
+                                .errors = true,
+                                .output = output,
+                                .size = sizeof(output)};
+        char said[64];
+
+        if (!run.env)
+                abort();
+        agent_path(c->resource->ocf.agent, path);
+        int error = child_run(&run);
+        for (char *const *e = run.env; *e; e++)
+                free(*e);
+        free((void *)run.env);
+        if (error) {
+                snprintf(text, AGENT_TEXT, "cannot run the agent: %s", strerror(-error));
+                return -1;
+        }
+        bool exited = run.status != -1 && WIFEXITED(run.status);
+        if (run.status == -1)
+                snprintf(said, sizeof(said), "timed out");
+        else
+                snprintf(said, sizeof(said), "status %d",
+                         exited ? WEXITSTATUS(run.status) : 128 + WTERMSIG(run.status));
+        agent_explain(run.status, output, said, text);
+        return exited ? WEXITSTATUS(run.status) : -1;
+}

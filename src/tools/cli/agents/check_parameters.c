@@ -1,0 +1,292 @@
+/* The part of `haven check` that validates `ocf` sections against the metadata of their agents, because agent
+ * parameters are easy to get wrong. An agent that is missing on this machine is only a warning, because it
+ * may be installed on the nodes that need it. */
+#include "tools/cli/agents/agents.h"
+
+#include "base/json.h"
+#include "base/text.h"
+#include "config/validate/constraints.h"
+#include "config/output/secret.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PARAMETERS_MAX 256
+#define TITLE          100 /* maximum length of a parameter's title when it is quoted in a message */
+
+struct subject {
+        const struct config *config;
+        const struct config_group *group; /* NULL if the resource is checked on its own */
+        const struct config_resource *resource;
+        const json_t *meta;
+        bool good;
+};
+
+static void say(const struct subject *s, struct config_place where, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+
+static void say(const struct subject *s, struct config_place where, const char *format, ...)
+{
+        char text[1024];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        text_cut(text);
+        config_print_mistake(stderr, s->config->file[where.file], where.line, text_clean(text));
+}
+
+static const json_t *find_parameter(const json_t *meta, const char *name)
+{
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(json_object_get(meta, "parameters"), i,
+                           p) if (strcmp(json_get_string(p, "name"), name) == 0) return p;
+        return NULL;
+}
+
+/* Reports an unknown parameter, and suggests the most similar agent parameter or haven setting. */
+static void complain_unknown(struct subject *s, struct config_place where, const char *name)
+{
+        const char *known[PARAMETERS_MAX + WORDS_MAX];
+        const struct config_resource *r = s->resource;
+        const json_t *p;
+        size_t i, count = 0;
+
+        json_array_foreach(json_object_get(s->meta, "parameters"), i, p) if (count < PARAMETERS_MAX)
+                known[count++] = json_get_string(p, "name");
+        count += words_of("ocf", &known[count]);
+        const char *meant = nearest(name, known, count);
+        const char *title = meant ? json_get_string(find_parameter(s->meta, meant), "title") : "";
+        s->good = false;
+        if (meant)
+                say(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s", r->name,
+                    r->ocf.agent, name, meant, title[0] ? " (" : "", TITLE, title, title[0] ? ")" : "");
+        else
+                say(s, where,
+                    "ocf %s: %s has no parameter '%s'; run 'haven agents %s' to list its parameters", r->name,
+                    r->ocf.agent, name, r->ocf.agent);
+}
+
+/* --- values --- */
+
+static bool is_number(const char *text)
+{
+        text += *text == '-' || *text == '+';
+        return *text && strspn(text, "0123456789") == strlen(text);
+}
+
+/* Returns true if `text` is a boolean value that the shell library of the OCF agents understands. The check
+ * matters because that library silently treats any other value, including a typo, as "no". */
+static bool is_boolean(const char *text)
+{
+        static const char *const known[] = {"yes", "true",  "1", "on",  "ja",   "y",
+                                            "no",  "false", "0", "off", "nein", "n"};
+
+        for (size_t i = 0; i < COUNT(known); i++)
+                if (strcasecmp(text, known[i]) == 0)
+                        return true;
+        return false;
+}
+
+static bool is_choice(const json_t *parameter, const char *text)
+{
+        const json_t *choice;
+        size_t i;
+
+        json_array_foreach(json_object_get(parameter, "choices"), i,
+                           choice) if (strcmp(json_string_value(choice), text) == 0) return true;
+        return json_array_size(json_object_get(parameter, "choices")) == 0;
+}
+
+/* Returns true if the parameter's description mentions `value` in quotes. Such a value is accepted, because
+ * some agents declare a parameter as boolean although its description lists further values. */
+static bool is_documented(const json_t *parameter, const char *value)
+{
+        const char *description = json_get_string(parameter, "text");
+        size_t n = strlen(value);
+
+        for (const char *quote = description; (quote = strpbrk(quote, "\"'")); quote++)
+                if (strncmp(quote + 1, value, n) == 0 && quote[n + 1] == *quote)
+                        return true;
+        return false;
+}
+
+/* Returns a description of the expected value if `text` is invalid, or NULL if it is valid. */
+static const char *wrong_with(const json_t *parameter, const char *text)
+{
+        const char *type = json_get_string(parameter, "type");
+
+        if (strcmp(type, "integer") == 0 && !is_number(text))
+                return "a number";
+        if (strcmp(type, "boolean") == 0 && !is_boolean(text))
+                return "yes or no";
+        return is_choice(parameter, text) ? NULL : "one of the allowed values";
+}
+
+static void check_parameter(struct subject *s, const char *setting, struct config_place where)
+{
+        const struct config_resource *r = s->resource;
+        const char *value = strchr(setting, '=') + 1;
+        char name[NAME_SIZE * 2];
+
+        snprintf(name, sizeof(name), "%.*s", (int)(value - setting - 1), setting);
+        const json_t *p = find_parameter(s->meta, name);
+        if (!p) {
+                complain_unknown(s, where, name);
+                return;
+        }
+        /* Do not enforce the declared type if the agent's own default violates it. For example, some agents
+         * declare a parameter as an integer but have a default that is not a number. */
+        const char *own = json_get_string(p, "default"), *right = wrong_with(p, value);
+        if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
+                return;
+        s->good = false;
+        say(s, where, "ocf %s: %s: '%s' is not %s; 'haven agents %s' describes this parameter", r->name, name,
+            secret_is_named(name) ? SECRET_SIGN : value, right, r->ocf.agent);
+}
+
+/* Returns the value of an agent parameter, or NULL if the parameter is not set. */
+static const char *value_of(const struct config_resource *r, const char *name)
+{
+        size_t n = strlen(name);
+
+        for (char **e = r->ocf.parameters; e && *e; e++)
+                if (strncmp(*e, name, n) == 0 && (*e)[n] == '=')
+                        return *e + n + 1;
+        return NULL;
+}
+
+static void check_required(struct subject *s)
+{
+        const struct config_resource *r = s->resource;
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
+        {
+                const char *name = json_get_string(p, "name");
+                if (!json_is_true(json_object_get(p, "required")) || json_get_string(p, "default")[0] ||
+                    value_of(r, name))
+                        continue;
+                s->good = false;
+                say(s, r->place,
+                    "ocf %s: %s requires the parameter %s: %.*s; add the parameter to this ocf section",
+                    r->name, r->ocf.agent, name, TITLE, json_get_string(p, "title"));
+        }
+}
+
+/* Warns about a timeout that is shorter than the agent recommends. Such a timeout is valid, but may expire
+ * when the machine is busy. */
+static void note_time(const struct subject *s, const char *word, span own, const char *action)
+{
+        span least = agents_time(s->meta, action, SPAN_ZERO);
+        char text[SPAN_TEXT], needed[SPAN_TEXT];
+
+        if (own.us > 0 && own.us < least.us)
+                say(s, s->resource->place,
+                    "ocf %s: %s = %s is shorter than the %s that the agent recommends, so a slow "
+                    "operation might be treated as a failure; increase or remove the setting",
+                    s->resource->name, word, span_format(own, text), span_format(least, needed));
+}
+
+/* --- resources that use the same agent --- */
+
+static void note_same(const struct subject *s, const struct config_resource *other)
+{
+        const struct config_resource *r = s->resource;
+        const json_t *p;
+        size_t i;
+
+        json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
+        {
+                const char *name = json_get_string(p, "name"), *own = value_of(r, name),
+                           *its = value_of(other, name);
+                if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
+                        say(s, r->place,
+                            "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a unique value; change the value in one of the two sections",
+                            r->name, name, other->name, r->ocf.agent);
+        }
+}
+
+/* Warns if a parameter that the agent declares as unique has the same value in two resources that can run on
+ * the same node. Without this warning, the conflict might go unnoticed until a failover brings the two
+ * together. */
+static void note_twins(const struct subject *s)
+{
+        for (size_t g = 0; s->group && g < s->config->group_count; g++) {
+                const struct config_group *group = &s->config->group[g];
+                for (size_t i = 0; judge_share_a_node(s->group, group) && i < group->resource_count; i++) {
+                        const struct config_resource *r = &group->resource[i];
+                        if (r == s->resource)
+                                return; /* Report each pair only once, at the later resource. */
+                        if (r->kind == RESOURCE_OCF && strcmp(r->ocf.agent, s->resource->ocf.agent) == 0)
+                                note_same(s, r);
+                }
+        }
+}
+
+/* --- checking a whole resource --- */
+
+static void say_missing(const struct subject *s, const char *why)
+{
+        char **installed = agents_installed();
+        const struct config_resource *r = s->resource;
+        const char *meant = agents_meant(installed, r->ocf.agent);
+        char path[AGENT_PATH];
+
+        if (meant && strcmp(meant, r->ocf.agent) != 0)
+                say(s, r->place, "ocf %s: agent %s is not installed on this machine; did you mean %s?",
+                    r->name, r->ocf.agent, meant);
+        else if (meant)
+                say(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name, r->ocf.agent,
+                    why);
+        else
+                say(s, r->place,
+                    "ocf %s: agent %s is not installed on this machine, so its parameters were not "
+                    "checked; install the agent as %s, or correct the 'agent' setting",
+                    r->name, r->ocf.agent, agent_path(r->ocf.agent, path));
+        agents_free(installed);
+}
+
+static bool check_one(const struct config *c, const struct config_group *group,
+                      const struct config_resource *r)
+{
+        char why[AGENTS_WHY];
+        json_t *meta = agents_describe(r->ocf.agent, why);
+        struct subject s = {.config = c, .group = group, .resource = r, .meta = meta, .good = true};
+
+        if (!meta) {
+                say_missing(&s, why);
+                return true;
+        }
+        for (size_t i = 0; r->ocf.parameters && r->ocf.parameters[i]; i++)
+                check_parameter(&s, r->ocf.parameters[i], r->ocf.parameter_place[i]);
+        check_required(&s);
+        note_time(&s, "start-timeout", r->start_timeout, "start");
+        note_time(&s, "stop-timeout", r->stop_timeout, "stop");
+        note_time(&s, "monitor-timeout", r->status_timeout, "monitor");
+        note_twins(&s);
+        json_decref(meta);
+        return s.good;
+}
+
+bool check_agent(const struct config *c, const struct config_resource *r)
+{
+        return check_one(c, NULL, r);
+}
+
+bool check_agents(const struct config *c)
+{
+        bool good = true;
+
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (c->group[g].resource[i].kind == RESOURCE_OCF)
+                                good &= check_one(c, &c->group[g], &c->group[g].resource[i]);
+        return good;
+}

@@ -1,0 +1,146 @@
+/* The part of `haven check` that deals with directors (load balancers). It validates their ldirectord files,
+ * checks IP forwarding, and reports whether established connections survive a failover. */
+#include "tools/cli/commands/drill_client.h"
+#include "tools/cli/offline.h"
+#include "resource/director/plan.h"
+
+#include <errno.h>
+#include <string.h>
+
+/* IPVS sends the state of an active connection to the other nodes every ten seconds. After that interval plus
+ * a margin, a node that has just returned knows all active connections. */
+#define TOLD_AGAIN span_s(15)
+
+static bool files_are_right(const struct config_director *d)
+{
+        char why[PLAN_WHY];
+        struct plan plan;
+        int error = plan_from_config(d, &plan, why);
+
+        if (!error && d->backend == BACKEND_NFT && !plan_fits_nft(&plan, why))
+                error = -EINVAL;
+        if (error == -ENOENT)
+                fprintf(stderr, "%s, on this machine\n", why);
+        else if (error)
+                fprintf(stderr, "%s\n", why);
+        plan_free(&plan);
+        return error == 0 || error == -ENOENT;
+}
+
+bool check_director_files(const struct config *c)
+{
+        bool good = true;
+
+        for (size_t i = 0; i < c->group_count; i++)
+                for (size_t k = 0; k < c->group[i].resource_count; k++) {
+                        const struct config_director *d = config_director_of(&c->group[i].resource[k]);
+                        if (d && d->ldirectord)
+                                good = files_are_right(d) && good;
+                }
+        return good;
+}
+
+/* Returns a real server of the given address family whose responses must be routed through this machine
+ * (NAT), or NULL. */
+static const struct config_real *find_behind(const struct config_director *d, sa_family_t family)
+{
+        char text[IP_TEXT];
+
+        for (size_t p = 0; p < d->pool_count; p++)
+                for (size_t i = 0; i < d->pool[p].server_count; i++) {
+                        const struct config_real *r = &d->pool[p].server[i];
+                        if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
+                            !client_is_own(ip_format(&r->ip, text)))
+                                return r;
+                }
+        return NULL;
+}
+
+static void look_at_forwarding(const struct config_group *g, const struct config_resource *r)
+{
+        static const struct {
+                sa_family_t family;
+                const char *name, *path;
+        } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
+                       {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
+
+        for (size_t i = 0; i < sizeof(setting) / sizeof(setting[0]); i++) {
+                const struct config_real *behind = find_behind(r->director, setting[i].family);
+                FILE *f = behind ? fopen(setting[i].path, "re") : NULL;
+                if (f && fgetc(f) == '0')
+                        fprintf(stderr,
+                                "on this machine: group %s: director %s: %s is 0, so responses from real server %s "
+                                "cannot reach clients; run 'sysctl -w %s=1' and add the setting to /etc/sysctl.d\n",
+                                g->name, r->name, setting[i].name, behind->name, setting[i].name);
+                if (f)
+                        fclose(f);
+        }
+}
+
+void check_forwarding(const struct config *c, int self)
+{
+        for (size_t g = 0; self >= 0 && g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (config_director_of(&c->group[g].resource[i]) &&
+                            memchr(c->group[g].node, self, c->group[g].node_count))
+                                look_at_forwarding(&c->group[g], &c->group[g].resource[i]);
+}
+
+/* Returns the number of virtual services that choose the real server by a hash, which gives the same result
+ * on every node. */
+static size_t hashed(const struct config_director *d)
+{
+        size_t n = 0;
+
+        for (size_t i = 0; i < d->virtual_count; i++)
+                n += strcmp(d->virtual[i].scheduler, "sh") == 0 || strcmp(d->virtual[i].scheduler, "mh") == 0;
+        return n;
+}
+
+static void print_told(const struct config_group *g, const struct config_director *d)
+{
+        bool early = g->failback == FAILBACK_AUTO ||
+                     (g->failback == FAILBACK_AFTER && g->failback_after.us < TOLD_AGAIN.us);
+
+        printf("established connections survive a failover (they are synchronized over %s)",
+               d->sync_interface);
+        if (early)
+                printf("; a quick failback can lose connections that are not yet synchronized to the returning node, so set failback = \"after 15s\" in the group");
+}
+
+static void print_untold(const struct config_director *d)
+{
+        if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
+                printf("established TCP connections survive a failover, because the real server is chosen by "
+                       "a hash of the client address");
+        else
+                printf("established connections are lost in a failover%s, because sync-interface is not set",
+                       hashed(d) ? " (except TCP connections of services that use scheduler sh or mh)" : "");
+}
+
+static void print_nft(const struct config_director *d)
+{
+        if (d->masquerade)
+                printf("uses nftables; established connections are lost in a failover");
+        else if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
+                printf("uses nftables; most established TCP connections survive a failover");
+        else
+                printf("uses nftables; an established TCP connection survives a failover only if the real server sends the next packet before the client does, or if the scheduler is sh or mh");
+}
+
+void check_print_directors(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count && g->node_count > 1 && !g->everywhere; i++) {
+                const struct config_director *d = config_director_of(&g->resource[i]);
+                if (!d)
+                        continue;
+                printf("director %s of group %s: ", g->resource[i].name, g->name);
+                if (d->backend == BACKEND_NFT)
+                        print_nft(d);
+                else if (d->sync_interface[0])
+                        print_told(g, d);
+                else
+                        print_untold(d);
+                putchar('\n');
+        }
+}

@@ -1,0 +1,88 @@
+/* The part of `haven check` that scans a mirrored directory and warns about content that cannot be replicated
+ * like ordinary files, such as databases and disk images that are in use. */
+#include "tools/cli/offline.h"
+
+#include "base/text.h"
+#include "resource/mirror/scan/detect.h"
+#include "resource/mirror/options.h"
+#include "resource/mirror/scan/pattern.h"
+
+#include <fcntl.h>
+#include <fts.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Maximum number of entries to examine, so that the user does not have to wait for the scan of a large
+ * tree. */
+#define NAMES 10000
+#define LEAST 1048576 /* minimum size in bytes of a disk image or SQLite file that is reported */
+
+static bool is_run(const FTSENT *e)
+{
+        if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < LEAST)
+                return false;
+        int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        bool run = fd != -1 && foreign_is_run(fd);
+
+        if (fd != -1)
+                close(fd);
+        return run;
+}
+
+static bool is_sqlite(const FTSENT *e)
+{
+        static const char magic[] = "SQLite format 3";
+        char header[sizeof(magic)];
+
+        if (e->fts_statp->st_size < LEAST)
+                return false;
+        int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        bool is = fd != -1 && read(fd, header, sizeof(header)) == sizeof(header) &&
+                  memcmp(header, magic, sizeof(magic)) == 0;
+
+        if (fd != -1)
+                close(fd);
+        return is;
+}
+
+static void say(const char *tree, const char *path, const char *what)
+{
+        char text[PATH_MAX];
+
+        text_copy(text, sizeof(text), path);
+        text_clean(text);
+        fprintf(stderr, "on this machine: mirror %s: %s %s\n", tree, text, what);
+}
+
+void check_tree(const struct config_resource *mirror)
+{
+        const char *path = mirror->name;
+        struct mirror_options options;
+        char *const paths[] = {(char *)path, NULL};
+        FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+        FTSENT *e;
+
+        mirror_options_from_config(&mirror->mirror.options, &options);
+        for (int i = 0; tree && i < NAMES && (e = fts_read(tree)) != NULL; i++) {
+                bool directory = e->fts_info == FTS_D;
+                if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* haven's work area */
+                    (e->fts_level > 0 &&
+                     pattern_excludes_entry(options.exclude, e->fts_path + strlen(path) + 1, directory))) {
+                        fts_set(tree, e, FTS_SKIP);
+                } else if (e->fts_info == FTS_F && is_run(e)) {
+                        say(path, e->fts_path, FOREIGN_RUN);
+                } else if (e->fts_info == FTS_F && is_sqlite(e)) {
+                        say(path, e->fts_path,
+                            "is an SQLite database; haven replicates it from temporary snapshots, which need free "
+                            "disk space; see LIMITS in haven-mirror(5)");
+                } else if (e->fts_info == FTS_D && foreign_is_database(AT_FDCWD, e->fts_path)) {
+                        say(path, e->fts_path, FOREIGN_DATABASE);
+                        fts_set(tree, e, FTS_SKIP);
+                }
+        }
+        if (tree)
+                fts_close(tree);
+}

@@ -1,0 +1,186 @@
+/* `haven checks`, which lists the health checks and their results, and the commands such as `haven ack` and
+ * `haven silence` with which operators control alerts. */
+#include "tools/cli/connection.h"
+
+#include "api/view_json.h"
+#include "api/view_text.h"
+#include "base/duration.h"
+#include "base/instant.h"
+#include "base/json.h"
+#include "base/text.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Like printf(), but neutralizes terminal control characters, because the text comes from monitored servers
+ * and from operators. */
+__attribute__((format(printf, 1, 2))) static void print_part(const char *format, ...)
+{
+        char part[1024];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(part, sizeof(part), format, args);
+        va_end(args);
+        text_cut(part);
+        text_print(stdout, part);
+}
+
+static const char *age_of(const json_t *object, const char *key, char text[static SPAN_TEXT])
+{
+        int64_t us = json_integer_value(json_object_get(object, key));
+
+        text[0] = '\0';
+        return us < 0 ? text : duration_readable(span_us(us), text);
+}
+
+static void print_own(const json_t *c)
+{
+        char age[SPAN_TEXT];
+
+        print_part("node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
+                   json_get_string(c, "state"));
+        if (age_of(c, "age_us", age)[0])
+                print_part(" for %s", age);
+        print_part("%s%s", json_get_string(c, "text")[0] ? ": " : "", json_get_string(c, "text"));
+        putchar('\n');
+}
+
+static void print_watched(const json_t *w)
+{
+        char age[SPAN_TEXT];
+
+        print_part("%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
+                   json_get_string(w, "host"), json_get_string(w, "state"));
+        if (age_of(w, "age_us", age)[0])
+                print_part(" for %s", age);
+        if (json_get_string(w, "quiet")[0])
+                print_part(" (%s)", json_get_string(w, "quiet"));
+        print_part("%s%s", json_get_string(w, "text")[0] ? ": " : "", json_get_string(w, "text"));
+        putchar('\n');
+}
+
+static void print_mark(const json_t *m)
+{
+        char left[SPAN_TEXT];
+
+        print_part("%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
+                   json_get_string(m, "who"));
+        if (age_of(m, "left_us", left)[0])
+                print_part(", expires in %s", left);
+        print_part("%s%s", json_get_string(m, "text")[0] ? ": " : "", json_get_string(m, "text"));
+        putchar('\n');
+}
+
+static bool has_checks(const struct view *v)
+{
+        for (int i = 0; i < v->group_count; i++)
+                if (v->group[i].check_count > 0)
+                        return true;
+        return false;
+}
+
+static enum cli_status print_all(const json_t *view, const json_t *checks)
+{
+        const json_t *watched = json_object_get(checks, "watched"), *marks = json_object_get(checks, "marks");
+        const json_t *own = json_object_get(checks, "own");
+        struct view *v = calloc(1, sizeof(*v));
+        const json_t *one;
+        size_t i;
+
+        assert(v);
+        int error = view_from_json(view, v);
+        if (!error && (has_checks(v) || json_array_size(watched) + json_array_size(own) == 0))
+                view_print_checks(v, cli_colour(), stdout);
+        free(v);
+        if (error)
+                return cli_fail(
+                        "the response from havend contains no status; run 'haven version' to check whether "
+                        "haven and havend are of different versions");
+        json_array_foreach(own, i, one)
+        {
+                print_own(one);
+        }
+        json_array_foreach(watched, i, one)
+        {
+                print_watched(one);
+        }
+        if (json_array_size(marks) > 0)
+                putchar('\n');
+        json_array_foreach(marks, i, one)
+        {
+                print_mark(one);
+        }
+        return CLI_DONE;
+}
+
+/* Implements `haven checks`. This takes two requests to havend: "status" returns the health checks of the
+ * groups, and "checks" returns all others, such as those of `watch` sections. */
+enum cli_status command_checks(const struct command *command, const struct arguments *a)
+{
+        json_t *status, *answer, *checks;
+        enum cli_status r;
+
+        if (a->given[OPTION_TRY])
+                return command_try(a->value[OPTION_TRY], a->given[OPTION_JSON]);
+        r = ask(a->socket, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S, &status);
+        if (r != CLI_DONE)
+                return r;
+        r = ask(a->socket, json_pack("{s:s}", "command", "checks"), PATIENCE_LOOK_S, &answer);
+        if (r != CLI_DONE) {
+                json_decref(status);
+                return r;
+        }
+        checks = json_object_get(answer, "checks");
+        if (a->given[OPTION_JSON]) {
+                json_t *groups = json_object_get(json_object_get(status, "view"), "groups");
+                if (groups)
+                        json_object_set(checks, "groups", groups);
+                json_dumpf(checks, stdout, JSON_INDENT(2));
+                putchar('\n');
+        } else {
+                r = print_all(json_object_get(status, "view"), checks);
+        }
+        json_decref(status);
+        json_decref(answer);
+        return r;
+}
+
+static enum cli_status say(const struct arguments *a, const char *command, const char *about,
+                           const char *lasts, const char *text)
+{
+        json_t *answer, *request = json_pack("{s:s, s:s, s:s*, s:s*}", "command", command, "about", about,
+                                             "for", lasts, "text", text);
+
+        if (request)
+                json_object_set_new(request, "who", json_string(cli_who()));
+        enum cli_status r = ask(a->socket, request, PATIENCE_LOOK_S, &answer);
+        if (r != CLI_DONE)
+                return r;
+        printf("%s: %s\n", about, json_get_string(answer, "text"));
+        json_decref(answer);
+        return CLI_DONE;
+}
+
+enum cli_status command_ack(const struct command *command, const struct arguments *a)
+{
+        return say(a, command->name, a->word[0], NULL, a->count > 1 ? a->word[1] : NULL);
+}
+
+enum cli_status command_silence(const struct command *command, const struct arguments *a)
+{
+        bool reason = a->count > 2 && strchr(a->word[a->count - 1], ' ');
+        const char *text = reason ? a->word[a->count - 1] : NULL;
+        enum cli_status r = CLI_DONE;
+        span lasts;
+
+        if (span_parse(a->word[0], &lasts) != 0 || lasts.us <= 0)
+                return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
+                                           a->word[0]);
+        for (int i = 1; i < a->count - (reason ? 1 : 0) && r == CLI_DONE; i++)
+                r = say(a, command->name, a->word[i], a->word[0], text);
+        return r;
+}

@@ -1,0 +1,104 @@
+/* `haven import`: selects the converter for another product's configuration (src/tools/import), and writes the
+ * result. */
+#include "tools/import/import.h"
+#include "tools/cli/cli.h"
+#include "tools/cli/json_result.h"
+#include "tools/import/heartbeat/heartbeat.h"
+#include "tools/import/keepalived/keepalived.h"
+#include "tools/import/ldirectord.h"
+#include "tools/import/mon/mon.h"
+#include "tools/import/pacemaker/pacemaker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct {
+        const char *name;
+        void (*read)(struct import *im, int count, char *const *word);
+        int least; /* minimum number of arguments after the product's name */
+        const char *words;
+} programs[] = {
+        {"keepalived", import_keepalived, 1,
+         "NODE=FILE for each node, where FILE is that node's keepalived.conf"},
+        {"heartbeat", import_heartbeat, 0, "the configuration directory"},
+        {"mon", import_mon, 1, "the path of mon.cf"},
+        {"ldirectord", import_ldirectord, 1, "the path of ldirectord.cf"},
+        {"pacemaker", import_pacemaker, 1,
+         "the path of cib.xml, or of a file with the output of 'crm configure show'"},
+};
+
+/* Writes the result to a new file. An existing file is never overwritten, because it may still be needed. */
+static enum cli_status write_new(const char *path, const char *text, size_t size, bool secret)
+{
+        int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, secret ? 0600 : 0644);
+        FILE *f = fd == -1 ? NULL : fdopen(fd, "w");
+
+        if (!f)
+                return errno == EEXIST
+                               ? cli_fail(
+                                         "%s already exists; -o never overwrites a file; remove the file or choose another name",
+                                         path)
+                               : cli_fail("cannot create %s: %s", path, strerror(errno));
+        bool good = fwrite(text, 1, size, f) == size;
+        int error = errno;
+        if (fclose(f) == 0 && good)
+                return CLI_DONE;
+        unlink(path);
+        return cli_fail("cannot write %s: %s", path, strerror(good ? errno : error));
+}
+
+/* Writes the converted configuration, and then prints the converter's remarks about it on stderr. The remarks
+ * come last so that they do not scroll off the terminal. */
+static enum cli_status finish(struct import *im, const char *path)
+{
+        enum cli_status status = CLI_DONE;
+        char *text = NULL, *report = NULL;
+        size_t size = 0, report_size = 0;
+        FILE *to = open_memstream(&text, &size), *remarks = open_memstream(&report, &report_size);
+
+        if (!to || !remarks)
+                return cli_fail("cannot allocate the output buffer: %s", strerror(errno));
+        enum import_result result = import_finish(im, path ? path : "haven.conf", to, remarks);
+        fclose(to);
+        fclose(remarks);
+        if (result != IMPORT_FAILED && path)
+                status = write_new(path, text, size, im->secret);
+        else if (result != IMPORT_FAILED && (fwrite(text, 1, size, stdout) != size || fflush(stdout) != 0))
+                status = cli_fail("cannot write to standard output: %s", strerror(errno));
+        if (status == CLI_DONE)
+                fwrite(report, 1, report_size, stderr);
+        free(text);
+        free(report);
+        return result == IMPORT_GOOD ? status : CLI_NOT_DONE;
+}
+
+enum cli_status command_import(const struct command *command, const struct arguments *a)
+{
+        const char *path = a->value[OPTION_OUTPUT];
+        struct import im;
+        size_t i = 0;
+
+        while (i < sizeof(programs) / sizeof(programs[0]) && strcmp(programs[i].name, a->word[0]) != 0)
+                i++;
+        if (i == sizeof(programs) / sizeof(programs[0]))
+                return command_usage_error(
+                        command,
+                        "cannot import from '%s'; use keepalived, heartbeat, mon, ldirectord or pacemaker",
+                        a->word[0]);
+        if (a->count - 1 < programs[i].least)
+                return command_usage_error(command, "%s: missing argument; specify %s", programs[i].name,
+                                           programs[i].words);
+        import_init(&im);
+        im.to_file = path != NULL;
+        import_ask_machine(&im, "/etc/hosts");
+        programs[i].read(&im, a->count - 1, a->word + 1);
+        bool existed = path && access(path, F_OK) == 0;
+        enum cli_status status = finish(&im, path);
+        if (path && !existed && access(path, F_OK) == 0)
+                result_changed();
+        import_free(&im);
+        return status;
+}

@@ -1,0 +1,188 @@
+/* `haven mirror`: operations on mirrored directories. This file checks the arguments, and finds the mirrored
+ * directory that contains each PATH argument. */
+#include "tools/cli/mirror/mirror.h"
+#include "tools/cli/offline.h"
+
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BIT(option) (1ULL << (option))
+
+static const struct operation {
+        const char *name;
+        void (*run)(struct mirror_run *run);
+        uint64_t options; /* allowed options, in addition to --json */
+        bool needs_path;
+} operations[] = {
+        {"list", mirror_list, 0, false},
+        {"verify", mirror_verify, BIT(OPTION_REPAIR), false},
+        {"wait", mirror_wait_for_replicas, BIT(OPTION_TIMEOUT), false},
+        {"deleted", mirror_deleted, BIT(OPTION_SINCE), false},
+        {"restore", mirror_restore, BIT(OPTION_SINCE), true},
+};
+
+/* Makes `given` absolute, and removes empty components, "." and "..". The file need not exist. */
+static bool normalize(const char *given, char path[static PATH_MAX])
+{
+        if (given[0] == '/')
+                path[0] = '\0';
+        else if (!given[0] || !getcwd(path, PATH_MAX))
+                return false;
+        size_t used = strcmp(path, "/") == 0 ? 0 : strlen(path);
+        for (size_t n; *given; given += n + (given[n] == '/')) {
+                n = strcspn(given, "/");
+                if (n == 2 && strncmp(given, "..", n) == 0) {
+                        while (used > 0 && path[--used] != '/')
+                                ;
+                } else if (n > 1 || (n == 1 && given[0] != '.')) {
+                        if (used + n + 2 > PATH_MAX)
+                                return false;
+                        path[used++] = '/';
+                        memcpy(path + used, given, n);
+                        used += n;
+                }
+        }
+        path[used] = '\0';
+        return true;
+}
+
+/* Writes to `resolved` a copy of `path` in which symbolic links in the parent directories are resolved.
+ * Parent directories that do not exist, and the last component, are kept as they are. Returns false if no
+ * parent could be resolved. */
+static bool resolve_parents(const char *path, char resolved[static PATH_MAX])
+{
+        char parent[PATH_MAX];
+
+        text_copy(parent, sizeof(parent), path);
+        for (char *slash; (slash = strrchr(parent, '/')) && slash != parent;) {
+                *slash = '\0';
+                if (!realpath(parent, resolved))
+                        continue;
+                size_t n = strcmp(resolved, "/") == 0 ? 0 : strlen(resolved);
+                return text_copy(resolved + n, PATH_MAX - n, path + (slash - parent));
+        }
+        return false;
+}
+
+static bool take_path(struct mirror_run *run, const char *directory, const char *path)
+{
+        size_t n = strlen(directory);
+
+        return request_path_is_below(path, directory) &&
+               text_copy(run->path, sizeof(run->path), path + n + (path[n] == '/'));
+}
+
+/* Sets `run->group` and `run->mirror` to the next mirror resource in the configuration. Returns false if
+ * there is none. */
+static bool next_mirror(struct mirror_run *run)
+{
+        const struct config *c = run->config;
+
+        for (run->group = run->group ? run->group : c->group; run->group < c->group + c->group_count;
+             run->group++, run->mirror = NULL) {
+                const struct config_group *g = run->group;
+
+                for (size_t i = run->mirror ? (size_t)(run->mirror - g->resource) + 1 : 0;
+                     i < g->resource_count; i++)
+                        if (g->resource[i].kind == RESOURCE_MIRROR) {
+                                run->mirror = &g->resource[i];
+                                return true;
+                        }
+        }
+        return false;
+}
+
+static bool find_mirror(struct mirror_run *run, const char *given)
+{
+        char path[PATH_MAX], resolved[PATH_MAX], directory[PATH_MAX];
+
+        if (!normalize(given, path))
+                return false;
+        if (!resolve_parents(path, resolved))
+                text_copy(resolved, sizeof(resolved), path);
+        while (next_mirror(run))
+                if ((realpath(run->mirror->name, directory) && take_path(run, directory, resolved)) ||
+                    take_path(run, run->mirror->name, path))
+                        return true;
+        return false;
+}
+
+static enum cli_status run_on_paths(const struct operation *o, const struct arguments *a,
+                                    const struct config *c)
+{
+        enum cli_status status = CLI_DONE;
+
+        for (int i = 1; i < a->count; i++) {
+                struct mirror_run run = {.arguments = a, .config = c};
+
+                if (find_mirror(&run, a->word[i]))
+                        o->run(&run);
+                else
+                        run.status = cli_fail(
+                                "%s is not in a mirrored directory; specify a path that belongs to a mirror section in %s",
+                                a->word[i], c->path);
+                status = status == CLI_DONE ? run.status : status;
+        }
+        return status;
+}
+
+static enum cli_status run_on_all(const struct operation *o, const struct arguments *a,
+                                  const struct config *c)
+{
+        struct mirror_run run = {.arguments = a, .config = c};
+        enum cli_status status = CLI_DONE;
+        bool any = false;
+
+        for (; next_mirror(&run); any = true) {
+                run.status = CLI_DONE;
+                o->run(&run);
+                status = status == CLI_DONE ? run.status : status;
+        }
+        return any ? status
+                   : cli_fail(
+                             "%s has no mirror (replicated directory); to add one, write 'mirror /srv/www { }' in a group",
+                             c->path);
+}
+
+static enum cli_status check_arguments(const struct command *command, const struct arguments *a,
+                                       const struct operation *o)
+{
+        span duration;
+
+        if (o->needs_path && a->count < 2)
+                return command_usage_error(command, "'%s' requires a PATH", o->name);
+        for (int option = 0; option < OPTIONS; option++) {
+                if (!a->given[option] || option == OPTION_JSON)
+                        continue;
+                if (!(o->options & BIT(option)))
+                        return command_usage_error(command, "--%s does not apply to '%s'",
+                                                   arguments_option_name((enum cli_option)option), o->name);
+                if ((option == OPTION_TIMEOUT || option == OPTION_SINCE) &&
+                    (span_parse(a->value[option], &duration) != 0 || duration.us <= 0))
+                        return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
+                                                   a->value[option]);
+        }
+        return CLI_DONE;
+}
+
+enum cli_status command_mirror(const struct command *command, const struct arguments *a)
+{
+        const struct operation *o = operations;
+
+        while (o < operations + COUNT(operations) && strcmp(o->name, a->word[0]) != 0)
+                o++;
+        if (o == operations + COUNT(operations))
+                return command_usage_error(command, "unknown operation '%s'", a->word[0]);
+        enum cli_status status = check_arguments(command, a, o);
+        if (status != CLI_DONE)
+                return status;
+        struct config *c = offline_config_at(NULL);
+        if (!c)
+                return CLI_NOT_DONE;
+        status = a->count > 1 ? run_on_paths(o, a, c) : run_on_all(o, a, c);
+        config_free(c);
+        return status;
+}

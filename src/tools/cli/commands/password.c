@@ -1,0 +1,131 @@
+/* `haven password` and `haven token`: print entries for the users file of haven-web. */
+#include "tools/cli/cli.h"
+
+#include "base/text.h"
+#include "tools/cli/json_result.h"
+#include "tools/web/auth/accounts_format.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define NAME_MAX_BYTES 31
+#define SHORTEST       8
+#define PASSES         2 /* the lowest number of passes that is recommended for Argon2id */
+/* The memory size in bytes that is recommended for Argon2id with that number of passes. haven-web needs this
+ * much for each password that it verifies, and verifies at most four at once. */
+#define MEMORY (19U << 20)
+
+static volatile sig_atomic_t ended_by;
+
+static void on_end(int number)
+{
+        ended_by = number;
+}
+
+/* Reads a line from the terminal with echo turned off. Restores the terminal even if a signal such as Ctrl-C
+ * ends the program. */
+static bool read_unseen(const char *prompt, char *text, size_t size)
+{
+        static const int ends[] = {SIGINT, SIGQUIT, SIGTERM, SIGHUP};
+        /* SA_RESTART is not set, so that a signal interrupts the wait for input. */
+        const struct sigaction action = {.sa_handler = on_end};
+        struct sigaction before[COUNT(ends)];
+        struct pollfd typed = {.fd = STDIN_FILENO, .events = POLLIN};
+        struct termios was, unseen;
+        sigset_t ending, mask;
+
+        if (tcgetattr(STDIN_FILENO, &was) == -1)
+                return false;
+        sigemptyset(&ending);
+        for (size_t i = 0; i < COUNT(ends); i++) {
+                sigaction(ends[i], &action, &before[i]);
+                sigaddset(&ending, ends[i]);
+        }
+        unseen = was;
+        unseen.c_lflag &= ~(tcflag_t)ECHO;
+        result_prompt(stderr, "%s", prompt);
+        /* Block the signals except inside ppoll(). Otherwise a signal that arrived just before the wait would
+         * be missed, and the read would block. */
+        sigprocmask(SIG_BLOCK, &ending, &mask);
+        tcsetattr(STDIN_FILENO, TCSAFLUSH, &unseen);
+        bool there = ppoll(&typed, 1, NULL, &mask) == 1 && fgets(text, (int)size, stdin) != NULL;
+        tcsetattr(STDIN_FILENO, TCSAFLUSH, &was);
+        sigprocmask(SIG_SETMASK, &mask, NULL);
+        result_prompt(stderr, "\n");
+        for (size_t i = 0; i < COUNT(ends); i++)
+                sigaction(ends[i], &before[i], NULL);
+        if (ended_by)
+                raise(ended_by);
+        return there;
+}
+
+/* Reads one line, without echo if the input is a terminal. Returns its length, or 0 if there is no line. */
+static size_t read_line(const char *prompt, char *text, size_t size)
+{
+        bool there = isatty(STDIN_FILENO) ? read_unseen(prompt, text, size)
+                                          : fgets(text, (int)size, stdin) != NULL;
+        size_t n = there ? strcspn(text, "\r\n") : 0;
+
+        text[n] = '\0';
+        return n;
+}
+
+static bool check_name(const char *name)
+{
+        if (text_is_clean(name) && name[0] && !strpbrk(name, ": #") && strlen(name) <= NAME_MAX_BYTES)
+                return true;
+        cli_fail("'%s' is not a valid user name: use up to %d characters, without spaces, ':' or '#'", name,
+                 NAME_MAX_BYTES);
+        return false;
+}
+
+static void print_entry(const struct arguments *a, const char *hash)
+{
+        printf("%s:%s%s\n", a->word[0], hash, a->given[OPTION_READ_ONLY] ? ":" ACCOUNT_READ_ONLY : "");
+}
+
+enum cli_status command_token(const struct command *command, const struct arguments *a)
+{
+        unsigned char random[32];
+        char token[sizeof(ACCOUNT_TOKEN_PREFIX) + 2 * sizeof(random)], hash[ACCOUNT_TOKEN_HASH];
+
+        if (!check_name(a->word[0]))
+                return CLI_NOT_DONE;
+        if (sodium_init() < 0)
+                return cli_fail("cannot generate a token: no random numbers are available");
+        randombytes_buf(random, sizeof(random));
+        sodium_bin2hex(stpcpy(token, ACCOUNT_TOKEN_PREFIX), 2 * sizeof(random) + 1, random, sizeof(random));
+        account_hash_token(token, hash);
+        result_set("token", json_string(token));
+        if (!result_is_open())
+                fprintf(stderr, "API token for %s (it is not stored and cannot be shown again): %s\n",
+                        a->word[0], token);
+        print_entry(a, hash);
+        return CLI_DONE;
+}
+
+enum cli_status command_password(const struct command *command, const struct arguments *a)
+{
+        char password[512], again[512], hash[crypto_pwhash_STRBYTES];
+
+        if (!check_name(a->word[0]))
+                return CLI_NOT_DONE;
+        if (read_line("password: ", password, sizeof(password)) < SHORTEST)
+                return cli_fail("the password must have at least %d characters", SHORTEST);
+        if (isatty(STDIN_FILENO)) {
+                read_line("repeat the password: ", again, sizeof(again));
+                if (strcmp(password, again) != 0)
+                        return cli_fail("the passwords do not match");
+        }
+        if (sodium_init() < 0 || crypto_pwhash_str(hash, password, strlen(password), PASSES, MEMORY) != 0)
+                return cli_fail("cannot hash the password: out of memory");
+        sodium_memzero(password, sizeof(password));
+        sodium_memzero(again, sizeof(again));
+        print_entry(a, hash);
+        return CLI_DONE;
+}

@@ -1,0 +1,102 @@
+/* `haven restart`: restarts havend without moving any group, and waits until it responds again. With
+ * arguments, the command restarts a resource instead (simple_requests.c). */
+#include "tools/cli/connection.h"
+
+#include "api/view.h"
+#include "base/instant.h"
+#include "state/daemon_status.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+/* seconds to wait for havend to respond again; generous, because a restart takes well under a second */
+#define BACK_S  10
+#define GONE_S  60 /* havend first waits for the election of a new leader and for systemd */
+#define LOOK_MS 20
+
+/* Identifies the running haven-core process, so that a restart can be detected. Returns the sequence number
+ * that havend gave to the process, and stores in *ret_boot the number of times that havend has been started.
+ * Returns -1 if there is no response. */
+static json_int_t core_number(const char *socket, json_int_t *ret_boot)
+{
+        struct connection c;
+        json_int_t core = -1;
+
+        if (connection_open(&c, socket, true) != CLI_DONE)
+                return -1;
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S);
+        connection_close(&c);
+        json_t *node, *nodes = json_object_get(json_object_get(answer, "view"), "nodes");
+        size_t i;
+        json_array_foreach(nodes, i, node)
+        {
+                if (!json_is_true(json_object_get(node, "self")))
+                        continue;
+                const char *boot = json_string_value(json_object_get(node, "boot"));
+                core = json_integer_value(json_object_get(node, "core"));
+                *ret_boot = boot ? (json_int_t)strtoull(boot, NULL, 16) : 0;
+        }
+        json_decref(answer);
+        return core;
+}
+
+static enum cli_status restart_havend(const struct command *command, const struct arguments *a)
+{
+        const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+        json_int_t boot = 0, boot_after = 0, core, before = core_number(a->socket, &boot);
+        json_t *answer;
+
+        enum cli_status status =
+                ask(a->socket, json_pack("{s:s}", "command", command->name), PATIENCE_ORDER_S, &answer);
+        if (status != CLI_DONE)
+                return status;
+        json_decref(answer);
+        instant end = instant_add(instant_now(), span_s(BACK_S));
+        do {
+                nanosleep(&pause, NULL);
+                core = core_number(a->socket, &boot_after);
+                if (core != -1 && (core != before || boot_after != boot)) {
+                        printf("havend was restarted; no group has moved\n");
+                        return CLI_DONE;
+                }
+        } while (instant_before(instant_now(), end));
+        return core == -1
+                       ? cli_fail(
+                                 "havend does not respond after the restart; see the system log ('journalctl -u havend')")
+                       : cli_fail(
+                                 "havend was not restarted; see the system log ('journalctl -u havend') for the cause");
+}
+
+enum cli_status command_restart(const struct command *command, const struct arguments *a)
+{
+        return a->count > 0 ? command_restart_resource(command, a) : restart_havend(command, a);
+}
+
+/* Implements `haven detach`. If havend cannot complete its exit, it starts another haven-core, so a new
+ * haven-core means that the command has failed. */
+enum cli_status command_detach(const struct command *command, const struct arguments *a)
+{
+        const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+        json_int_t boot = 0, boot_after = 0, before = core_number(a->socket, &boot);
+        json_t *answer;
+
+        enum cli_status status =
+                ask(a->socket, json_pack("{s:s}", "command", command->name), PATIENCE_ORDER_S, &answer);
+        if (status != CLI_DONE)
+                return status;
+        json_decref(answer);
+        instant end = instant_add(instant_now(), span_s(GONE_S));
+        while (!havend_is_detached(a->socket)) {
+                json_int_t core = core_number(a->socket, &boot_after);
+                if (core != -1 && (core != before || boot_after != boot))
+                        return cli_fail(
+                                "the node is not detached: havend is running again and has adopted the groups; see the system log ('journalctl -u havend') for the cause");
+                if (instant_reached(instant_now(), end))
+                        return cli_fail(
+                                "cannot confirm that the node is detached; see the system log ('journalctl -u havend')");
+                nanosleep(&pause, NULL);
+        }
+        printf("havend has exited; the groups on this node keep running without monitoring or failover until you start havend again\n");
+        return CLI_DONE;
+}

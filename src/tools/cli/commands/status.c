@@ -1,0 +1,110 @@
+/* `haven status`: prints the status of the cluster, or that of a witness. */
+#include "tools/cli/connection.h"
+
+#include "api/view_json.h"
+#include "api/view_text.h"
+#include "base/duration.h"
+#include "base/json.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+typedef void print_fn(const struct view *v, bool colour, FILE *to);
+
+static enum cli_status print_view(const json_t *json, print_fn *print)
+{
+        struct view *v = calloc(1, sizeof(*v));
+
+        assert(v);
+        int error = view_from_json(json, v);
+        if (!error)
+                print(v, cli_colour(), stdout);
+        free(v);
+        return error ? cli_fail(
+                               "the response from havend contains no status; run 'haven version' to check whether "
+                               "haven and havend are of different versions")
+                     : CLI_DONE;
+}
+
+/* Prints `before` and the member `name`, unless the member is empty or missing. */
+static void print_field(const json_t *object, const char *name, const char *before)
+{
+        const char *text = json_get_string(object, name);
+
+        if (text[0])
+                printf("%s%s", before, text);
+}
+
+/* Prints the status of a witness, which is not a node: the clusters that it serves, and the packets that it
+ * has rejected. */
+static void print_witness(const json_t *witness)
+{
+        const json_t *clusters = json_object_get(witness, "clusters"), *refused;
+        char age[DURATION_TEXT];
+        size_t i;
+        const json_t *c;
+
+        print_field(witness, "self", "witness on ");
+        printf(", port %d\n", (int)json_integer_value(json_object_get(witness, "port")));
+        json_array_foreach(clusters, i, c)
+        {
+                json_int_t silent = json_integer_value(json_object_get(c, "silent_us"));
+                print_field(c, "name", "  ");
+                print_field(c, "state", ": ");
+                printf(", term %d", (int)json_integer_value(json_object_get(c, "term")));
+                print_field(c, "document", ", cluster state version ");
+                if (silent < 0)
+                        printf(", no requests yet");
+                else
+                        printf(", %lld requests, last %s ago",
+                               (long long)json_integer_value(json_object_get(c, "asked")),
+                               duration_readable(span_us(silent), age));
+                print_field(c, "text", "\n      ");
+                putchar('\n');
+        }
+        refused = json_object_get(witness, "refused");
+        json_array_foreach(refused, i, c)
+        {
+                print_field(c, "reason", "  rejected: ");
+                printf(", %lld packets", (long long)json_integer_value(json_object_get(c, "count")));
+                print_field(c, "last_from", ", last from ");
+                putchar('\n');
+        }
+}
+
+static enum cli_status look(const struct arguments *a, print_fn *print)
+{
+        json_t *answer;
+        enum cli_status status =
+                ask(a->socket, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S, &answer);
+
+        if (status != CLI_DONE)
+                return status;
+        const json_t *view = json_object_get(answer, "view");
+        const json_t *witness = json_object_get(answer, "witness");
+        if (witness && !a->given[OPTION_JSON]) {
+                print_witness(witness);
+                json_decref(answer);
+                return CLI_DONE;
+        }
+        view = witness ? witness : view;
+        if (a->given[OPTION_JSON]) {
+                json_dumpf(view, stdout, JSON_INDENT(2) | JSON_ENCODE_ANY);
+                putchar('\n');
+        } else {
+                char release[RELEASE_TEXT];
+                status = print_view(view, print);
+                if (status == CLI_DONE && release_differs(answer, release))
+                        printf("\n%s\n", release);
+        }
+        json_decref(answer);
+        return status;
+}
+
+enum cli_status command_status(const struct command *command, const struct arguments *a)
+{
+        if (a->given[OPTION_JSON] && a->given[OPTION_LINKS])
+                return command_usage_error(
+                        command, "--links cannot be combined with --json, which already includes the links");
+        return look(a, a->given[OPTION_LINKS] ? view_print_links : view_print_status);
+}

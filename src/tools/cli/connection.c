@@ -1,0 +1,239 @@
+/* The client side of havend's control socket for `haven`, including the messages that explain a failed
+ * connection or request. */
+#include "tools/cli/connection.h"
+
+#include "base/instant.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "tools/cli/json_result.h"
+#include "state/daemon_status.h"
+#include "state/paths.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Time allowed for a new haven-core to start listening after a restart or upgrade. */
+#define NEXT_CORE span_s(2)
+/* How long connection_again() keeps trying before it concludes that havend has exited rather than
+ * restarted. */
+#define FOLLOWED_WITHIN span_s(5)
+
+/* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
+ * long. */
+static bool name_beside(const char *path, const char *name, char *beside, size_t size)
+{
+        const char *slash = strrchr(path, '/');
+
+        return text_format(beside, size, "%.*s%s", slash ? (int)(slash - path) + 1 : 0, path, name) <
+               size - 1;
+}
+
+/* Adds a hint if a witness has its socket on this machine, because the operator may have logged in to the
+ * witness instead of a node. */
+static void say_witness(const char *path)
+{
+        char witness[sizeof(((struct sockaddr_un *)0)->sun_path)];
+
+        if (name_beside(path, PATH_WITNESS, witness, sizeof(witness)) && access(witness, F_OK) == 0)
+                fprintf(stderr, "; to query the witness on this machine, run 'haven -s %s status'", witness);
+}
+
+/* Returns advice for the user when havend is not running. A missing configuration file gets its own message,
+ * because in that case `systemctl start havend` reports success without starting anything. */
+static const char *remedy(const char *path)
+{
+        if (havend_is_detached(path))
+                return "this node is detached, so its groups are not monitored; start havend with 'haven check && systemctl start havend'";
+        if (strcmp(path, CLI_SOCKET) == 0 && access(CLI_CONFIG, F_OK) == -1 && errno == ENOENT)
+                return "this machine is not a cluster node, because " CLI_CONFIG
+                       " does not exist; use 'haven join' to join a cluster, or see the example in 'man "
+                       "haven.conf'";
+        return "start havend with 'haven check && systemctl start havend', or specify its socket with -s";
+}
+
+static enum cli_status say_no_daemon(const char *path, int error)
+{
+        switch (error) {
+        case ENOENT:
+                if (havend_lives(path)) {
+                        fprintf(stderr,
+                                "haven: havend is running, but its socket %s was deleted; 'systemctl reload havend' "
+                                "recreates the socket without stopping any group\n",
+                                path);
+                        return CLI_NO_DAEMON;
+                }
+                __attribute__((fallthrough));
+        case ECONNREFUSED:
+        case ENOTSOCK:
+        case ENOTDIR:
+                fprintf(stderr, "haven: cannot connect to havend at %s (%s); %s", path, strerror(error),
+                        remedy(path));
+                say_witness(path);
+                fputc('\n', stderr);
+                return CLI_NO_DAEMON;
+        case EACCES:
+        case EPERM: return cli_fail("permission denied on %s; try again with sudo", path);
+        default: return cli_fail("cannot connect to %s: %s", path, strerror(error));
+        }
+}
+
+static int connect_to(int fd, const char *path)
+{
+        /* A user who may not use the control socket falls back to the read-only socket, on which havend
+         * answers queries and refuses commands. */
+        char view[sizeof(((struct sockaddr_un *)0)->sun_path)];
+        int error = havend_connect(fd, path, NEXT_CORE);
+
+        if (error != EACCES || !name_beside(path, PATH_VIEW, view, sizeof(view)))
+                return error;
+        return havend_connect(fd, view, NEXT_CORE) == 0 ? 0 : EACCES;
+}
+
+enum cli_status connection_open(struct connection *c, const char *path, bool quiet)
+{
+        *c = (struct connection){.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        int error = c->fd == -1 ? errno : connect_to(c->fd, path);
+
+        if (!error)
+                return CLI_DONE;
+        if (c->fd != -1)
+                close(c->fd);
+        c->fd = -1;
+        return quiet ? CLI_NO_DAEMON : say_no_daemon(path, error);
+}
+
+enum cli_status connection_again(struct connection *c, const char *path)
+{
+        instant until = instant_add(instant_now(), FOLLOWED_WITHIN);
+
+        connection_close(c);
+        do {
+                /* Sleep first, so that a server that accepts and closes every connection does not cause a
+                 * busy loop. */
+                usleep(100000);
+                if (connection_open(c, path, true) == CLI_DONE)
+                        return CLI_DONE;
+        } while (instant_before(instant_now(), until));
+        fprintf(stderr, "haven: havend has exited; see 'systemctl status havend'\n");
+        return CLI_NO_DAEMON;
+}
+
+enum cli_status say_lost(int error, int patience_s)
+{
+        if (error == -EAGAIN)
+                return cli_fail(
+                        "havend did not respond within %d s; the machine may be overloaded; see 'haven "
+                        "events' and the system log",
+                        patience_s);
+        if (error == -ENODATA || error == -ECONNRESET || error == -EPIPE) {
+                fprintf(stderr,
+                        "haven: havend exited before it responded; run 'haven status' to see whether the "
+                        "command took effect\n");
+                return CLI_NO_DAEMON;
+        }
+        return cli_fail(
+                "communication with havend failed: %s; run 'haven status' to see whether havend is running and whether the command took effect",
+                strerror(-error));
+}
+
+json_t *ask_quietly(const char *socket, const char *command)
+{
+        struct connection c;
+
+        if (connection_open(&c, socket, true) != CLI_DONE)
+                return NULL;
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", command), PATIENCE_QUIET_S);
+        connection_close(&c);
+        return answer;
+}
+
+bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
+{
+        const char *runs = json_string_value(json_object_get(answer, "version"));
+
+        if (runs && strcmp(runs, HAVEN_VERSION) == 0)
+                return false;
+        snprintf(text, RELEASE_TEXT,
+                 "havend %.24s is running, but haven %s is installed; run 'haven restart' to switch to "
+                 "the installed version without moving any group",
+                 runs ? runs : "of an earlier release", HAVEN_VERSION);
+        return true;
+}
+
+/* Returns true if havend has refused a request because it does not know the command or one of its members.
+ * This happens if havend is older than this program. */
+static bool is_unknown(const json_t *answer, const char *why)
+{
+        const char *code = json_string_value(json_object_get(answer, "code"));
+
+        if (code)
+                return strcmp(code, "unknown-command") == 0 || strcmp(code, "unknown-member") == 0;
+        /* Older releases send no error code, so look at the text of the message. */
+        return strncmp(why, "unknown command", strlen("unknown command")) == 0 ||
+               strstr(why, " takes no member ");
+}
+
+enum cli_status say_refused(const json_t *answer)
+{
+        const char *why = json_string_value(json_object_get(answer, "error"));
+        char release[RELEASE_TEXT];
+        bool differs = why && is_unknown(answer, why) && release_differs(answer, release);
+
+        if (json_is_string(json_object_get(answer, "code")))
+                result_set("code", json_string(json_get_string(answer, "code")));
+        return cli_fail(
+                "%s%s%s%s",
+                why ? why : "havend rejected the request without giving a reason; see 'journalctl -u havend'",
+                differs ? " (" : "", differs ? release : "", differs ? ")" : "");
+}
+
+static bool is_query(const json_t *request)
+{
+        return cli_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
+}
+
+enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer)
+{
+        struct connection c;
+        json_t *answer = NULL;
+
+        *ret_answer = NULL;
+        if (!request)
+                return cli_fail(
+                        "an argument is not valid UTF-8; check the encoding of the terminal with 'locale'");
+        enum cli_status status = connection_open(&c, socket, false);
+        if (status != CLI_DONE) {
+                json_decref(request);
+                return status;
+        }
+        connection_set_patience(&c, patience_s);
+        bool query = is_query(request);
+        int error = connection_send(&c, request);
+        if (!error || error == -EPIPE)
+                /* Read even after EPIPE, because havend may have sent its reason for closing. */
+                error = connection_receive(&c, &answer);
+        connection_close(&c);
+        /* Record for the --json result that the command may have changed something, unless havend has refused
+         * it or has said that nothing changed. Even a command that got no response may have taken effect. */
+        if (!query && !json_is_false(json_object_get(answer, "ok")) &&
+            !json_is_false(json_object_get(answer, "changed")))
+                result_changed();
+        if (error == -EBADMSG)
+                return cli_fail(
+                        "invalid response on %s; check that this path is the control socket of havend",
+                        socket);
+        if (!answer)
+                return say_lost(error, patience_s);
+        if (json_is_true(json_object_get(answer, "ok"))) {
+                *ret_answer = answer;
+                return CLI_DONE;
+        }
+        status = say_refused(answer);
+        json_decref(answer);
+        return status;
+}

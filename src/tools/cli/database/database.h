@@ -1,0 +1,53 @@
+/* Declarations shared by the operations of `haven database`. A function that returns false or NULL has
+ * already reported the failure. */
+#pragma once
+
+#include "tools/cli/cli.h"
+#include "config/config.h"
+
+struct database_run {
+        const struct arguments *arguments;
+        const char *operation, *group;
+        enum cli_status status;
+        char printed[1024]; /* the last progress line, to avoid repeating it */
+};
+
+/* A database group, as described by the cluster status. */
+struct database_group {
+        char state[16], primary[NAME_SIZE], text[352], failed_on[256];
+        bool has_synchronous_replica;
+        size_t node_count;
+        char node[NODES_MAX][NAME_SIZE];
+};
+
+/* These functions print a line of progress, or the final result. `node` is "" for a message about the whole
+ * group. Defined in request.c. */
+void database_progress(struct database_run *run, const char *node, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+void database_done(struct database_run *run, const char *node, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+/* Reports a failure, and sets `run->status`. Always returns false. */
+bool database_fail(struct database_run *run, const char *node, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+void database_sleep(void);
+
+/* Sends a request, and consumes the reference. Returns havend's response as a new reference, even if it is a
+ * refusal. */
+json_t *database_exchange(struct database_run *run, json_t *request);
+/* Sends a command for the group: "stop", "start" or "move". */
+bool database_command(struct database_run *run, const char *command, const char *node);
+/* Asks havend to start an operation on the database server of `node`. Returns as soon as that node has
+ * accepted the operation, without waiting for its end. The result is a new reference to a JSON description of
+ * the server's state. `duration` may be NULL. */
+json_t *database_call(struct database_run *run, const char *node, const char *operation,
+                      const char *duration);
+/* Starts an operation, and prints its progress until it has ended. */
+bool database_operate(struct database_run *run, const char *node, const char *operation,
+                      const char *duration);
+
+bool database_read_group(struct database_run *run, struct database_group *ret_group);
+/* Waits until the group has started on a node other than `former`, which may be "". */
+bool database_wait_started(struct database_run *run, const char *former, struct database_group *ret_group);
+
+/* Restarts the server on `node`, or all servers if `node` is NULL. Defined in rolling_restart.c. */
+void database_restart(struct database_run *run, const char *node);

@@ -1,0 +1,161 @@
+/* `haven database restart`: checks the configuration of all servers first, and then restarts one server at a
+ * time. The next server is not stopped until the restarted one is a synchronous replica again. */
+#include "tools/cli/database/database.h"
+
+#include "base/instant.h"
+#include "base/json.h"
+
+#include <string.h>
+
+#define REJOIN_LIMIT span_s(600)
+
+struct plan {
+        struct database_group group;
+        bool selected[NODES_MAX];
+        size_t primary; /* index in group.node */
+        long long pid;  /* process ID of the primary server */
+        /* a limit such as max_connections is being lowered, so the replicas need a second restart after the
+         * switchover */
+        bool lowers_limits;
+};
+
+static bool select_nodes(struct database_run *run, const char *node, struct plan *p)
+{
+        const struct database_group *g = &p->group;
+        bool any = false;
+
+        if (strcmp(g->state, "started") != 0)
+                return database_fail(
+                        run, "",
+                        "the group is %s, but a restart requires a running primary; see 'haven explain %s'",
+                        g->state, run->group);
+        for (size_t i = 0; i < g->node_count; i++) {
+                p->selected[i] = !node || strcmp(node, g->node[i]) == 0;
+                any |= p->selected[i];
+                if (strcmp(g->node[i], g->primary) == 0)
+                        p->primary = i;
+        }
+        return any ||
+               database_fail(run, "",
+                             "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
+                             node);
+}
+
+static bool check_nodes(struct database_run *run, struct plan *p)
+{
+        for (size_t i = 0; i < p->group.node_count; i++) {
+                if (!p->selected[i])
+                        continue;
+                database_progress(run, p->group.node[i], "checking the configuration");
+                json_t *server = database_call(run, p->group.node[i], "check", NULL);
+                if (!server)
+                        return false;
+                if (i == p->primary) {
+                        p->pid = json_get_integer(server, "pid");
+                        p->lowers_limits = json_is_true(json_object_get(server, "lowers_limits"));
+                }
+                json_decref(server);
+        }
+        return true;
+}
+
+static bool restart_replica(struct database_run *run, const char *node)
+{
+        database_progress(run, node, "restarting the replica");
+        return database_operate(run, node, "restart", NULL);
+}
+
+/* Waits until a server replicates again. Returns its process ID, or -1. */
+static long long wait_until_ready(struct database_run *run, const char *node)
+{
+        instant end = instant_add(instant_now(), REJOIN_LIMIT);
+        long long pid = -1;
+
+        while (pid == -1 && run->status == CLI_DONE) {
+                json_t *server = database_call(run, node, "status", NULL);
+
+                if (json_is_true(json_object_get(server, "ready")))
+                        pid = json_get_integer(server, "pid");
+                else if (server && instant_reached(instant_now(), end))
+                        database_fail(
+                                run, node,
+                                "timed out waiting for the replica to catch up with the primary (its last status was \"%s\"); follow its progress with 'haven database status %s'",
+                                json_get_string(server, "text"), run->group);
+                else if (server)
+                        database_progress(run, node, "%s", json_get_string(server, "text"));
+                json_decref(server);
+                database_sleep();
+        }
+        return pid;
+}
+
+/* Restarts the primary by switching over to a replica. A PostgreSQL primary restarts anyway when it becomes a
+ * replica, but a MariaDB primary does not. If the former primary still has the same process ID afterwards, it
+ * is therefore restarted explicitly. */
+static bool restart_by_switchover(struct database_run *run, const struct plan *p)
+{
+        const char *former = p->group.primary;
+        struct database_group now;
+
+        if (!database_read_group(run, &now))
+                return false;
+        if (strcmp(now.primary, former) != 0)
+                return database_fail(run, "",
+                                     "the primary has changed during the restart; run the command again");
+        if (!now.has_synchronous_replica)
+                return database_fail(
+                        run, former,
+                        "the primary was not restarted, because no replica can take over; to restart it with "
+                        "an outage, run 'haven stop %s' and 'haven start %s'",
+                        run->group, run->group);
+        database_progress(run, former, "switching over to a replica");
+        if (!database_command(run, "move", NULL) || !database_wait_started(run, former, &now))
+                return false;
+        database_progress(run, "", "the primary is now %s", now.primary);
+        long long pid = wait_until_ready(run, former);
+        return pid != -1 && (pid != p->pid || restart_replica(run, former));
+}
+
+static bool restart_replicas(struct database_run *run, const struct plan *p, const char *primary)
+{
+        for (size_t i = 0; i < p->group.node_count; i++)
+                if (p->selected[i] && strcmp(p->group.node[i], primary) != 0 &&
+                    !restart_replica(run, p->group.node[i]))
+                        return false;
+        return true;
+}
+
+/* Restarts the replicas a second time, to apply lowered limits such as max_connections. The first restart
+ * could not apply them, because a replica cannot lower such a limit until the primary has done so and the
+ * replica has replayed that change. */
+static bool lower_replicas(struct database_run *run, const struct plan *p)
+{
+        struct database_group now;
+
+        if (!database_read_group(run, &now))
+                return false;
+        database_progress(
+                run, "",
+                "restarting the replicas again to apply a lowered limit (such as max_connections); a replica can lower such a limit only after the primary has done so");
+        for (size_t i = 0; i < p->group.node_count; i++)
+                if (p->selected[i] && strcmp(p->group.node[i], now.primary) != 0 &&
+                    wait_until_ready(run, p->group.node[i]) == -1)
+                        return false;
+        return restart_replicas(run, p, now.primary);
+}
+
+void database_restart(struct database_run *run, const char *node)
+{
+        struct plan p = {0};
+
+        if (!database_read_group(run, &p.group) || !select_nodes(run, node, &p) || !check_nodes(run, &p) ||
+            !restart_replicas(run, &p, p.group.primary))
+                return;
+        if (p.selected[p.primary] && !restart_by_switchover(run, &p))
+                return;
+        if (p.lowers_limits && !lower_replicas(run, &p))
+                return;
+        if (database_read_group(run, &p.group))
+                database_done(run, "", "%s %s restarted; the primary is %s", node ? node : "all servers",
+                              node ? "was" : "were", p.group.primary);
+}

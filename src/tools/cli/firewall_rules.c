@@ -1,0 +1,173 @@
+/* Prints the nftables rules for `haven firewall`: sets of this node's and its peers' addresses, and an input
+ * chain that uses them. */
+#include "tools/cli/firewall_rules.h"
+
+#include "config/node_overrides.h"
+
+#include <string.h>
+
+/* The nftables syntax that differs between IPv4 and IPv6. */
+static const struct family {
+        sa_family_t family;
+        const char *digit;    /* suffix for the names of sets */
+        const char *type;     /* type of the set elements */
+        const char *protocol; /* first word of expressions such as "ip saddr" */
+        const char *echo;
+} families[] = {
+        {AF_INET, "4", "ipv4_addr", "ip", "icmp type echo-request"},
+        {AF_INET6, "6", "ipv6_addr", "ip6", "icmpv6 type echo-request"},
+};
+
+#define ADDRESSES_MAX (2 * LINKS_MAX)
+
+static size_t address_add(struct ip *list, size_t count, const struct ip *ip, sa_family_t family)
+{
+        if (ip->family != family)
+                return count;
+        for (size_t i = 0; i < count; i++)
+                if (ip_equal(&list[i], ip))
+                        return count; /* A set must not contain an address twice. */
+        list[count] = *ip;
+        return count + 1;
+}
+
+/* Collects a node's link addresses in one family, and returns their number. With `all`, collects the
+ * addresses at which the node itself receives: its local addresses, and the multicast and broadcast addresses
+ * of its links. */
+static size_t addresses_of(const struct config *c, int node, sa_family_t family, bool all,
+                           struct ip list[static ADDRESSES_MAX])
+{
+        size_t count = 0;
+
+        for (int l = 0; l < (int)c->link_count; l++) {
+                const struct ip *own = all ? config_link_local_ip(c, l, node) : config_link_ip(c, l, node);
+                if (own)
+                        count = address_add(list, count, own, family);
+                struct ip told = config_link_all(c, l, node);
+                if (own && all && told.family)
+                        count = address_add(list, count, &told, family);
+        }
+        return count;
+}
+
+/* Prints a node's addresses of one family as a comma-separated list. `*separator` is printed before the first
+ * address, and is then set to ", ", so that further calls continue the list. */
+static void print_node(const struct config *c, int node, sa_family_t family, bool all, const char **separator,
+                       FILE *to)
+{
+        struct ip list[ADDRESSES_MAX];
+        size_t count = addresses_of(c, node, family, all, list);
+        char text[IP_TEXT];
+
+        for (size_t i = 0; i < count; i++) {
+                fprintf(to, "%s%s", *separator, ip_format(&list[i], text));
+                *separator = ", ";
+        }
+}
+
+static bool has_family(const struct config *c, int node, sa_family_t family)
+{
+        struct ip list[ADDRESSES_MAX];
+
+        return addresses_of(c, node, family, false, list) > 0;
+}
+
+static void print_sets(const struct config *c, int self, const struct family *f, FILE *to)
+{
+        const char *separator = " ";
+
+        fprintf(to, "        set links%s {\n                type %s\n                elements = {", f->digit,
+                f->type);
+        print_node(c, self, f->family, true, &separator, to);
+        fputs(" }\n        }\n", to);
+
+        fprintf(to, "        set peers%s {\n                type %s\n", f->digit, f->type);
+        /* Print "elements = {" only together with the first address. A single-node cluster has no peers, and
+         * nft rejects an empty list. */
+        separator = "                elements = { ";
+        for (int i = 0; i < (int)c->node_count; i++)
+                if (i != self)
+                        print_node(c, i, f->family, false, &separator, to);
+        fputs(*separator == ',' ? " }\n        }\n" : "        }\n", to);
+}
+
+static void print_want(const struct family *f, const char *want, FILE *to)
+{
+        fprintf(to, "                %s daddr @links%s %s %s saddr @peers%s accept\n", f->protocol, f->digit,
+                want, f->protocol, f->digit);
+        fprintf(to, "                %s daddr @links%s %s counter drop\n", f->protocol, f->digit, want);
+}
+
+struct port {
+        int number;
+        /* The port is not filtered, because the mirror has receivers that are not nodes, and their addresses
+         * are unknown. */
+        bool open;
+};
+
+/* Collects the distinct TCP ports of this node's mirrors, and returns their number. */
+static size_t ports_of(const struct config *c, int self, struct port port[static GROUPS_MAX])
+{
+        size_t count = 0;
+
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t k = 0; k < c->group[g].resource_count; k++) {
+                        const struct config_resource *r = &c->group[g].resource[k];
+                        size_t i = 0;
+                        if (r->kind != RESOURCE_MIRROR ||
+                            !memchr(c->group[g].node, self, c->group[g].node_count))
+                                continue;
+                        while (i < count && port[i].number != r->mirror.port)
+                                i++;
+                        if (i == GROUPS_MAX)
+                                continue;
+                        if (i == count)
+                                port[count++] = (struct port){.number = r->mirror.port};
+                        port[i].open |= r->mirror.receivers && r->mirror.receivers[0];
+                }
+        return count;
+}
+
+static void print_rules(const struct config *c, int self, const struct family *f, FILE *to)
+{
+        struct port port[GROUPS_MAX];
+        size_t count = ports_of(c, self, port);
+        char want[48];
+
+        snprintf(want, sizeof(want), "udp dport %u", c->port);
+        print_want(f, want, to);
+        print_want(f, f->echo, to);
+        snprintf(want, sizeof(want), "tcp dport %u", config_admin_port(c));
+        if (c->apply != APPLY_NO)
+                print_want(f, want, to);
+        for (size_t i = 0; i < count; i++) {
+                snprintf(want, sizeof(want), "tcp dport %d", port[i].number);
+                if (!port[i].open)
+                        print_want(f, want, to);
+        }
+}
+
+void firewall_print_removal(FILE *to)
+{
+        /* Declare the table first, so that it exists and the deletion cannot fail. */
+        fputs("table inet haven\ndelete table inet haven\n", to);
+}
+
+void firewall_print(const struct config *c, int self, FILE *to)
+{
+        fprintf(to, "# cluster %s, node %s: accept heartbeats and pings only from cluster nodes\n",
+                c->cluster, c->node[self].name);
+        firewall_print_removal(to);
+        fputs("table inet haven {\n", to);
+        for (size_t i = 0; i < 2; i++)
+                if (has_family(c, self, families[i].family))
+                        print_sets(c, self, &families[i], to);
+        fputs("        chain input {\n"
+              "                type filter hook input priority filter - 10; policy accept;\n"
+              "                iif lo accept\n",
+              to);
+        for (size_t i = 0; i < 2; i++)
+                if (has_family(c, self, families[i].family))
+                        print_rules(c, self, &families[i], to);
+        fputs("        }\n}\n", to);
+}

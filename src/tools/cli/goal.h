@@ -1,0 +1,52 @@
+/* A goal is a state of the cluster that `haven wait`, or a command with --wait, waits for. */
+#pragma once
+
+#include "api/view.h"
+#include "tools/cli/cli.h"
+
+enum goal_kind {
+        GOAL_QUORUM,
+        GOAL_HEALTHY,
+        GOAL_GROUP_STARTED,
+        GOAL_GROUP_STOPPED,
+        GOAL_NODE_ONLINE,
+        GOAL_NODE_STANDBY,
+        GOAL_NODE_OFFLINE,
+};
+
+struct goal {
+        enum goal_kind kind;
+        const char *group;
+        const char *node; /* the node concerned; with GOAL_GROUP_STARTED, NULL means that any node will do */
+        /* Set if the goal is the effect of a command given with --wait, rather than of `haven wait`. The wait
+         * then also covers the group moves that the command causes, and ends early if the goal is stuck. */
+        bool after_command;
+        size_t moved_count;
+        /* for GOAL_NODE_STANDBY: the groups that have been seen on the node, and so must move away */
+        char moved[GROUPS_MAX][NAME_SIZE];
+};
+
+enum goal_state {
+        GOAL_REACHED,
+        GOAL_PENDING,
+        /* unless this state is only momentary, the goal cannot be reached without an operator's help */
+        GOAL_STUCK,
+        GOAL_INVALID, /* the group or node does not exist */
+};
+
+#define GOAL_TEXT 512
+
+/* --- goal.c --- */
+
+/* Evaluates the goal against the status `v`. Writes to `text` a description of the reached state, or of what
+ * is still missing. */
+enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT]);
+
+/* --- goal_wait.c --- */
+
+/* Parses --timeout, or applies its default. Returns CLI_DONE, or the status of a usage error. */
+enum cli_status goal_timeout(const struct command *command, const struct arguments *a, span *ret_timeout);
+/* Evaluates the goal against the current status once. Returns GOAL_PENDING if havend does not answer. */
+enum goal_state goal_probe(struct goal *goal, const char *socket, char text[static GOAL_TEXT]);
+/* Waits for the goal, and prints the reached state or an error. Keeps waiting across restarts of havend. */
+enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout);

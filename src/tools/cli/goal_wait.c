@@ -1,0 +1,182 @@
+/* Follows the status updates of havend until a goal (goal.h) is reached or the timeout expires. */
+#include "tools/cli/goal.h"
+
+#include "api/view_json.h"
+#include "base/duration.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "tools/cli/connection.h"
+#include "tools/cli/json_result.h"
+
+#include <assert.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DEFAULT_TIMEOUT span_s(600)
+/* How long a goal must remain in GOAL_STUCK before the wait fails. A group can look stuck for a moment after
+ * a failure, before haven recovers it. */
+#define STUCK_AFTER span_s(2)
+/* After `haven online --wait`, the goal must hold for this long, because groups start to fail back shortly
+ * after the node comes online. */
+#define FAILBACK_WITHIN span_ms(500)
+#define RETRY_MS        100
+
+struct waiter {
+        struct goal *goal;
+        struct connection connection;
+        struct view *view;
+        enum goal_state state;
+        instant since; /* when `state` last changed */
+        bool connected;
+        char text[GOAL_TEXT];
+};
+
+enum cli_status goal_timeout(const struct command *command, const struct arguments *a, span *ret_timeout)
+{
+        const char *text = a->value[OPTION_TIMEOUT];
+
+        *ret_timeout = DEFAULT_TIMEOUT;
+        if (text && strcmp(text, "0") == 0)
+                *ret_timeout = SPAN_ZERO;
+        else if (text && span_parse(text, ret_timeout) != 0)
+                return command_usage_error(command,
+                                           "--timeout: '%s' is not a duration such as 90s, 20m or 2h", text);
+        return CLI_DONE;
+}
+
+enum goal_state goal_probe(struct goal *goal, const char *socket, char text[static GOAL_TEXT])
+{
+        json_t *answer = ask_quietly(socket, "status");
+        struct view *v = calloc(1, sizeof(*v));
+        enum goal_state state = GOAL_PENDING;
+
+        assert(v);
+        text_copy(text, GOAL_TEXT, "havend did not report the status");
+        if (view_from_json(json_object_get(answer, "view"), v) == 0)
+                state = goal_evaluate(goal, v, text);
+        json_decref(answer);
+        free(v);
+        return state;
+}
+
+static void set_state(struct waiter *w, enum goal_state state)
+{
+        if (state != w->state)
+                w->since = instant_now();
+        w->state = state;
+}
+
+static void disconnect(struct waiter *w)
+{
+        connection_close(&w->connection);
+        set_state(w, GOAL_PENDING);
+        w->connected = false;
+}
+
+static void take_line(struct waiter *w, const json_t *line)
+{
+        if (view_from_json(json_object_get(line, "view"), w->view) == 0) {
+                set_state(w, goal_evaluate(w->goal, w->view, w->text));
+                return;
+        }
+        const char *error = json_get_string(line, "error");
+        text_copy(w->text, sizeof(w->text),
+                  error[0] ? error
+                           : "the response contains no status; check that the socket belongs to havend");
+        set_state(w, strcmp(json_get_string(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
+}
+
+/* Waits for at most `ms` milliseconds, and evaluates the lines that have arrived. Returns true if there was
+ * at least one. */
+static bool receive(struct waiter *w, int ms)
+{
+        struct pollfd input = {.fd = w->connection.fd, .events = POLLIN};
+        bool bad, any = false;
+
+        if (poll(&input, 1, ms) != 1)
+                return false;
+        if (connection_fill(&w->connection) != 0) {
+                disconnect(w);
+                poll(NULL, 0, RETRY_MS);
+                return false;
+        }
+        for (json_t *line;
+             w->state != GOAL_INVALID && ((line = connection_next(&w->connection, &bad)) || bad);
+             any = true) {
+                take_line(w, line);
+                json_decref(line);
+        }
+        return any;
+}
+
+static bool has_lasted(const struct waiter *w, span time)
+{
+        return instant_reached(instant_now(), instant_add(w->since, time));
+}
+
+static bool is_decided(const struct waiter *w)
+{
+        bool command = w->goal->after_command;
+
+        if (w->state == GOAL_REACHED)
+                return !command || w->goal->kind != GOAL_NODE_ONLINE || has_lasted(w, FAILBACK_WITHIN);
+        return w->state == GOAL_INVALID || (w->state == GOAL_STUCK && command && has_lasted(w, STUCK_AFTER));
+}
+
+/* Evaluates status updates until the goal is reached or cannot be reached. Returns false on a timeout. Even
+ * with a very short timeout, the function waits for the first status if havend is running. */
+static bool follow(struct waiter *w, const char *socket, span timeout)
+{
+        instant end = instant_add(instant_now(), timeout),
+                first_end = instant_add(instant_now(), span_s(PATIENCE_LOOK_S));
+        bool seen = false;
+
+        do {
+                if (!w->connected && connection_open(&w->connection, socket, true) == CLI_DONE) {
+                        w->connected = true;
+                        text_copy(w->text, sizeof(w->text), "havend does not respond");
+                        connection_send(&w->connection, json_pack("{s:s}", "command", "watch"));
+                }
+                seen |= receive(w, RETRY_MS);
+                if (is_decided(w))
+                        return true;
+        } while (instant_before(instant_now(), end) ||
+                 (w->connected && !seen && instant_before(instant_now(), first_end)));
+        return w->state == GOAL_REACHED;
+}
+
+static enum cli_status report_timeout(struct waiter *w, const char *socket, span timeout)
+{
+        char time[DURATION_TEXT];
+
+        if (!w->connected) {
+                enum cli_status status = connection_open(&w->connection, socket, false);
+                if (status != CLI_DONE)
+                        return status;
+        }
+        result_set("code", json_string("timeout"));
+        return cli_fail("timed out after %s: %s%s", duration_readable(timeout, time), w->text,
+                        w->goal->after_command ? "; the command stays in effect" : "");
+}
+
+enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout)
+{
+        struct waiter w = {.goal = goal,
+                           .connection.fd = -1,
+                           .view = calloc(1, sizeof(*w.view)),
+                           .state = GOAL_PENDING,
+                           .text = "havend does not respond"};
+        enum cli_status status = CLI_DONE;
+
+        assert(w.view);
+        if (!follow(&w, socket, timeout))
+                status = report_timeout(&w, socket, timeout);
+        else if (w.state == GOAL_REACHED)
+                printf("%s\n", w.text);
+        else
+                status = cli_fail("%s", w.text);
+        connection_close(&w.connection);
+        free(w.view);
+        return status;
+}

@@ -1,0 +1,185 @@
+/* Decides which server `haven invite` admits (the "guest"): either a node of the configuration, or a new node
+ * that is added to it. */
+#include "tools/cli/connection.h"
+#include "tools/cli/join/config_edit.h"
+#include "tools/cli/join/invite.h"
+
+#include "base/text.h"
+#include "config/parser/source_file.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static void on_mistake(void *user, const char *file, int line, const char *text)
+{
+        config_print_mistake(stderr, file, line, text);
+}
+
+static bool has_addresses(const struct config_node *n, char *const *address, int count)
+{
+        struct ip ip;
+
+        for (int i = 0; i < count; i++)
+                if (i >= (int)n->address_count || ip_parse(address[i], &ip) != 0 ||
+                    !ip_equal(&ip, &n->address[i]))
+                        return false;
+        return true;
+}
+
+/* Replaces the invitation's configuration, in memory only, with one that includes the new node. On failure,
+ * prints the reason and returns false. */
+static bool add_node(struct invitation *v, const char *name, char *const *address, size_t count)
+{
+        char why[SOURCE_WHY];
+        struct ip ip;
+
+        for (size_t i = 0; i < count; i++)
+                if (ip_parse(address[i], &ip) != 0) {
+                        cli_fail("'%s' is not an IP address; specify the address of the new server, such "
+                                 "as 192.168.0.2",
+                                 address[i]);
+                        return false;
+                }
+        v->old_text = source_read(v->path, why);
+        if (!v->old_text) {
+                cli_fail("%s: %s", v->path, why);
+                return false;
+        }
+        v->text = join_edit(v->config, v->old_text, name, address, count);
+        struct config *with = config_parse(v->text, v->path, on_mistake, NULL);
+        if (!with) {
+                cli_fail(
+                        "adding node %s would cause the errors above; nothing was changed; correct those errors and repeat the command",
+                        name);
+                return false;
+        }
+        config_free(v->config);
+        v->config = with;
+        return true;
+}
+
+/* Checks that growing the cluster to `nodes` nodes does not require a different arbiter (quorum tiebreaker)
+ * from the one that havend is running with. For example, a cluster with an odd number of nodes must have no
+ * arbiter. A reload can add nodes, but cannot change the arbiter. On failure, prints the reason and returns
+ * false. */
+static bool arbiter_stays(const struct invitation *v, size_t nodes)
+{
+        const struct config *c = v->config;
+        bool odd = nodes % 2, leaves = odd && c->arbiter.kind != ARBITER_NONE;
+        const char *wants = arbiter_kind_name(odd ? ARBITER_NONE : c->arbiter.kind);
+        json_t *answer = ask_quietly(v->socket, "status"),
+               *quorum = json_object_get(json_object_get(answer, "view"), "quorum");
+        const char *runs = json_string_value(json_object_get(quorum, "arbiter"));
+        bool stays = !runs || strcmp(runs, wants) == 0;
+
+        if (!stays)
+                cli_fail(
+                        "havend is running with arbiter %s, but %zu nodes require arbiter %s, and the arbiter cannot change while the cluster runs. Stop havend on all nodes, %s%s%srepeat this command, then start havend",
+                        runs, nodes, wants, leaves ? "remove the arbiter from " : "", leaves ? v->path : "",
+                        leaves ? ", " : "");
+        json_decref(answer);
+        return stays;
+}
+
+/* Selects the named node as the guest, and adds it to the configuration if necessary. On failure, prints the
+ * reason and returns false. */
+static bool choose_named(struct invitation *v, const char *name, char *const *address, int count)
+{
+        struct ip ip;
+
+        v->guest = config_find_host(v->config, name);
+        if (v->guest < 0 && ip_parse(name, &ip) == 0) {
+                cli_fail("'%s' is an address; specify the name of the new server first, as in 'haven "
+                         "invite web2 %s'",
+                         name, name);
+                return false;
+        }
+        if (!text_is_name(name) || strlen(name) >= NAME_SIZE) {
+                cli_fail("'%s' is not a valid node name: use up to 31 letters, digits, '.', '_' or '-'",
+                         name);
+                return false;
+        }
+        if (v->guest < 0 && count == 0) {
+                cli_fail("%s has no node '%s'; to add it, specify its address, as in 'haven invite %s "
+                         "192.168.0.2'",
+                         v->path, name, name);
+                return false;
+        }
+        if (!arbiter_stays(v, v->config->node_count + (v->guest < 0)))
+                return false;
+        if (v->guest < 0 && !add_node(v, name, address, (size_t)count))
+                return false;
+        v->guest = config_find_host(v->config, name);
+        if (has_addresses(&v->config->node[v->guest], address, count))
+                return true;
+        cli_fail("%s already has node %s with a different address; change the address in the file "
+                 "first, or omit the address from this command",
+                 v->path, name);
+        return false;
+}
+
+bool invite_choose(struct invitation *v, const struct arguments *a, const char *self)
+{
+        if (config_find_node(v->config, self) < 0)
+                cli_fail("%s has no node '%s'; specify the local node with -n", v->path, self);
+        else if (a->count > 0 && config_is_host(self, a->word[0]))
+                cli_fail("cannot invite %s: it is the local node; specify the name of the new server", self);
+        else if (a->count > 0)
+                return choose_named(v, a->word[0], a->word + 1, a->count - 1);
+        else if (v->config->node_count == 1)
+                cli_fail("%s has no other node; specify the name and address of the new server, as in "
+                         "'haven invite web2 192.168.0.2'",
+                         v->path);
+        else
+                return arbiter_stays(v, v->config->node_count);
+        return false;
+}
+
+/* Returns true if a node with this name is already online in the cluster. */
+static bool is_online(const struct invitation *v, const char *name)
+{
+        json_t *answer = ask_quietly(v->socket, "status"), *node;
+        bool online = false;
+        size_t i;
+
+        json_array_foreach(json_object_get(json_object_get(answer, "view"), "nodes"), i, node)
+        {
+                const char *its = json_string_value(json_object_get(node, "name"));
+                const char *state = json_string_value(json_object_get(node, "state"));
+                online |= its && state && strcmp(its, name) == 0 && strcmp(state, "offline") != 0;
+        }
+        json_decref(answer);
+        return online;
+}
+
+int invite_judge(const struct invitation *v, const char *host, char *why, size_t size)
+{
+        const struct config *c = v->config;
+        const char *self = c->node[v->self].name;
+        int node = config_find_host(c, host);
+
+        if (v->guest >= 0 && node != v->guest)
+                snprintf(why, size,
+                         "%s invited %s, but the host name of the joining machine is '%s'; run 'hostnamectl "
+                         "set-hostname %s' on the joining machine, then repeat the join command",
+                         self, c->node[v->guest].name, host, c->node[v->guest].name);
+        else if (node < 0)
+                snprintf(why, size,
+                         "cluster %s has no node '%s' (the host name of the joining machine); rename the "
+                         "machine with 'hostnamectl set-hostname' and repeat the join command, or on %s "
+                         "run 'haven invite %s ADDRESS'",
+                         c->cluster, host, self, host);
+        else if (node == v->self)
+                snprintf(
+                        why, size,
+                        "the joining machine has the same host name as the inviting node ('%s'); rename the joining machine",
+                        host);
+        else if (is_online(v, c->node[node].name))
+                snprintf(
+                        why, size,
+                        "node %s is already online in the cluster; check whether two machines have the same host name",
+                        c->node[node].name);
+        else
+                return node;
+        return -1;
+}

@@ -1,0 +1,104 @@
+/* Builds the parcel that `haven invite` sends to a new server: the cluster key and the configuration
+ * files. */
+#include "tools/cli/connection.h"
+#include "tools/cli/join/invite.h"
+#include "tools/cli/join/bundle.h"
+#include "tools/cli/join/ipc.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "config/parser/parser.h"
+#include "state/state_file.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+bool invite_cluster_runs(const struct invitation *v)
+{
+        json_t *answer = ask_quietly(v->socket, "status");
+        const char *leader = json_string_value(json_object_get(json_object_get(answer, "view"), "leader"));
+        bool led = leader && leader[0];
+        char text[STATE_TEXT];
+        struct state s;
+
+        json_decref(answer);
+        return led || (state_load(CLI_STATE_DIR, &s, text) == 0 && s.document.version.n > 0);
+}
+
+/* Reads a whole file. Returns its contents, which the caller frees, or NULL if the file cannot be read or is
+ * too large. */
+static uint8_t *read_bytes(const char *path, size_t *ret_n, uint16_t *ret_mode)
+{
+        struct stat st;
+
+        if (stat(path, &st) == -1 || st.st_size > JOIN_BYTES_MAX)
+                return NULL;
+        uint8_t *bytes = malloc((size_t)st.st_size + 1);
+        ssize_t n = bytes ? file_read(path, bytes, (size_t)st.st_size + 1) : -ENOMEM;
+        if (n < 0) {
+                free(bytes);
+                return NULL;
+        }
+        *ret_n = (size_t)n;
+        *ret_mode = (uint16_t)(st.st_mode & 0644);
+        return bytes;
+}
+
+/* Names an included file relative to the directory of the main file `first`. A file outside that directory
+ * keeps its full path. */
+static void name_file(const char *first, const char *path, char name[static PATH_SIZE])
+{
+        const char *slash = strrchr(first, '/');
+        size_t n = slash ? (size_t)(slash + 1 - first) : 0;
+
+        text_copy(name, PATH_SIZE, strncmp(first, path, n) == 0 ? path + n : path);
+}
+
+/* Adds the main file and the files that it includes to the parcel. Returns false if one of them cannot be
+ * read. */
+static bool add_files(const struct invitation *v, struct join_parcel *p)
+{
+        struct tree t;
+        bool good = true;
+
+        tree_init(&t, "root");
+        read_path(&t, v->path);
+        for (size_t i = 0; i < t.file_count && good; i++) {
+                struct join_file *f = &p->file[p->file_count];
+                f->bytes = read_bytes(t.file[i], &f->n, &f->mode);
+                if (i > 0)
+                        name_file(v->path, t.file[i], f->path);
+                good = f->bytes != NULL;
+                p->file_count += good;
+        }
+        if (good && v->text) {
+                free((void *)p->file[0].bytes);
+                p->file[0].bytes = (const uint8_t *)memory_text(v->text);
+                p->file[0].n = strlen(v->text);
+        }
+        tree_done(&t);
+        return good;
+}
+
+uint8_t *invite_pack(const struct invitation *v, int node, size_t *ret_n)
+{
+        const struct config *c = v->config;
+        struct join_parcel p = {.runs = invite_cluster_runs(v)};
+        uint8_t *bytes = NULL;
+
+        text_copy(p.cluster, sizeof(p.cluster), c->cluster);
+        text_copy(p.from, sizeof(p.from), c->node[v->self].name);
+        text_copy(p.node, sizeof(p.node), c->node[node].name);
+        p.key.bytes = read_bytes(c->key_path, &p.key.n, &p.key.mode);
+        if (add_files(v, &p) && p.key.bytes)
+                bytes = join_parcel_encode(&p, ret_n);
+        for (size_t i = 0; i < p.file_count; i++)
+                free((void *)p.file[i].bytes);
+        if (p.key.bytes)
+                sodium_memzero((void *)p.key.bytes, p.key.n);
+        free((void *)p.key.bytes);
+        return bytes;
+}

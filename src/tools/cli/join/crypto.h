@@ -1,0 +1,52 @@
+/* The key exchange and encryption of haven-join. Two machines agree on session keys over an untrusted
+ * network. They authenticate each other with the join token (the "word"), which both know and which is never
+ * transmitted.
+ *
+ * The joining machine sends a hello: a fresh X25519 public key, and a hash of that key, keyed with the token.
+ * The inviting node answers only if the hash is correct. The answer is its own public key, and a keyed hash
+ * of both keys. The session keys are derived from both the exchange and the token. An eavesdropper therefore
+ * learns nothing, even after obtaining the token later. A man in the middle cannot substitute other keys, and
+ * a recorded session cannot be replayed.
+ *
+ * The functions have no side effects, apart from generating random keys. sodium_init() must have been
+ * called. */
+#pragma once
+
+#include "tools/cli/join/token.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define JOIN_HELLO  80 /* size in bytes of the hello; JOIN_ANSWER is that of the answer */
+#define JOIN_ANSWER 64
+#define JOIN_SEAL   16 /* bytes that encryption adds to a message */
+
+struct join_keys {
+        uint8_t send[32], receive[32];
+        uint64_t sent, received; /* message counters */
+};
+
+/* The state that the joining machine keeps until the answer arrives. */
+struct join_asking {
+        uint8_t word[32];
+        uint8_t secret[32];
+        uint8_t hello[JOIN_HELLO];
+};
+
+/* Creates the hello of the joining machine in `ret_asking->hello`. */
+void join_ask(const char *word, struct join_asking *ret_asking);
+/* Verifies a hello, builds the answer and derives the session keys. Returns false if the sender does not know
+ * the token; no answer must be sent then. */
+bool join_answer(const char *word, const uint8_t hello[static JOIN_HELLO], uint8_t answer[static JOIN_ANSWER],
+                 struct join_keys *ret_keys);
+/* Verifies the answer and derives the session keys. Returns false if the sender does not know the token.
+ * Wipes `asking`. */
+bool join_agree(struct join_asking *asking, const uint8_t answer[static JOIN_ANSWER],
+                struct join_keys *ret_keys);
+
+/* Encrypts and authenticates a message. Writes n + JOIN_SEAL bytes to `to`. */
+void join_seal(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *to);
+/* Verifies and decrypts a message in place. `n` includes the JOIN_SEAL bytes. Returns false unless this is
+ * the next message that the peer has encrypted. */
+bool join_open(struct join_keys *k, uint8_t *bytes, size_t n);

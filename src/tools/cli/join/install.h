@@ -1,0 +1,30 @@
+/* Installs files for `haven join` in a way that can be undone. A file that is replaced is kept as
+ * PATH.before-join. */
+#pragma once
+
+#include "config/config.h"
+#include "state/paths.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define PLACES_MAX (CONFIG_FILES_MAX + 4)
+
+struct places {
+        size_t count;
+        struct place {
+                char path[PATH_SIZE];
+                /* The backup of the previous file; "" if there was no file, or if it was identical. */
+                char aside[PATH_SIZE];
+                bool fresh; /* a new file was written, which undoing must remove */
+        } place[PLACES_MAX];
+};
+
+/* Installs a file, and records the change in `p`. Returns 0 or a negative errno; on failure, the file is
+ * unchanged. */
+int place_file(struct places *p, const char *path, const void *bytes, size_t n, unsigned mode);
+/* Moves the file at `path` away to its backup name, and installs nothing in its place. A missing file is not
+ * an error. Returns 0 or a negative errno. */
+int place_nothing(struct places *p, const char *path);
+/* Undoes all changes that `p` records, in reverse order. */
+void places_undo(struct places *p);

@@ -1,0 +1,106 @@
+/* Message framing between haven(8) and haven-join, and socket I/O with deadlines. Both programs use this
+ * file. */
+#include "tools/cli/join/ipc.h"
+
+#include "base/bytes.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#define HEAD 5 /* size of the message header: kind u8, length u32 */
+
+/* Waits for `events` on `fd`. Returns 0 if the socket is ready or has an error that the next call will
+ * report, and otherwise a negative errno. */
+static int wait_for(int fd, short events, instant until)
+{
+        struct pollfd p = {.fd = fd, .events = events};
+
+        for (;;) {
+                span left = span_between(instant_now(), until);
+                int r = left.us <= 0 ? 0 : poll(&p, 1, (int)span_to_ms(left) + 1);
+                if (r > 0)
+                        return 0;
+                if (r == 0 && left.us <= 0)
+                        return -ETIMEDOUT;
+                if (r == -1 && errno != EINTR)
+                        return -errno;
+        }
+}
+
+int join_read(int fd, void *bytes, size_t n, instant until)
+{
+        for (size_t done = 0; done < n;) {
+                ssize_t r = recv(fd, (uint8_t *)bytes + done, n - done, MSG_DONTWAIT);
+                if (r == 0)
+                        return -ENODATA;
+                if (r == -1 && errno != EAGAIN && errno != EINTR)
+                        return -errno;
+                int error = r == -1 ? wait_for(fd, POLLIN, until) : 0;
+                if (error)
+                        return error;
+                done += r > 0 ? (size_t)r : 0;
+        }
+        return 0;
+}
+
+int join_write(int fd, const void *bytes, size_t n, instant until)
+{
+        for (size_t done = 0; done < n;) {
+                ssize_t r = send(fd, (const uint8_t *)bytes + done, n - done, MSG_DONTWAIT | MSG_NOSIGNAL);
+                if (r == -1 && errno != EAGAIN && errno != EINTR)
+                        return -errno;
+                int error = r == -1 ? wait_for(fd, POLLOUT, until) : 0;
+                if (error)
+                        return error;
+                done += r > 0 ? (size_t)r : 0;
+        }
+        return 0;
+}
+
+/* Returns a deadline that is practically unlimited, because the two processes trust each other to make
+ * progress. */
+static instant one_day(void)
+{
+        return instant_add(instant_now(), span_s(24 * 60 * 60));
+}
+
+int join_talk_say(int fd, enum join_talk kind, const void *bytes, size_t n)
+{
+        uint8_t head[HEAD];
+        struct writer w;
+
+        writer_init(&w, head, sizeof(head));
+        put_u8(&w, (uint8_t)kind);
+        put_u32(&w, (uint32_t)n);
+        int error = join_write(fd, head, sizeof(head), one_day());
+        return error ? error : join_write(fd, bytes, n, one_day());
+}
+
+int join_talk_say_text(int fd, enum join_talk kind, const char *text)
+{
+        return join_talk_say(fd, kind, text, strlen(text));
+}
+
+int join_talk_hear(int fd, struct join_message *ret_message)
+{
+        uint8_t head[HEAD];
+        struct reader r;
+        int error = join_read(fd, head, sizeof(head), one_day());
+
+        if (error)
+                return error;
+        reader_init(&r, head, sizeof(head));
+        struct join_message m = {.kind = get_u8(&r), .n = get_u32(&r)};
+        if (m.kind >= JOIN_TALKS || m.n > JOIN_BYTES_MAX)
+                return -EBADMSG;
+        m.bytes = calloc(m.n + 1, 1);
+        error = m.bytes ? join_read(fd, m.bytes, m.n, one_day()) : -ENOMEM;
+        if (error)
+                free(m.bytes);
+        else
+                *ret_message = m;
+        return error;
+}

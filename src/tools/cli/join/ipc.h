@@ -1,0 +1,50 @@
+/* The messages between haven(8), which runs as root, and its helper haven-join, which is unprivileged and
+ * does all network communication. The messages travel over a socket pair. haven-join runs either as the
+ * listener, for `haven invite`, or as the client, for `haven join`. */
+#pragma once
+
+#include "base/instant.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define JOIN_TALK_FD   3 /* the socket to the parent, in haven-join */
+#define JOIN_LISTEN_FD 4 /* the listening socket, which the parent has bound */
+/* Maximum size of a message: twice the maximum size of a configuration file. */
+#define JOIN_BYTES_MAX (16 * 1024 * 1024)
+
+enum join_talk {
+        JOIN_WORD_IS, /* first message to haven-join: the join token */
+        /* Second message to haven-join in client mode: "HOST ADDRESS PORT". HOST is the local host name, and
+         * ADDRESS and PORT say where to connect. */
+        JOIN_CALL,
+        JOIN_TRIED, /* from the listener: the ADDRESS of a client that did not know the token */
+        /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_PARCEL or
+         * JOIN_REFUSED. */
+        JOIN_ASKS,
+        JOIN_PARCEL,   /* the files for the new server (bundle.h) */
+        JOIN_REFUSED,  /* the reason why the new server is refused; the token stays valid */
+        JOIN_FAILED,   /* from the client: the reason why it failed */
+        JOIN_OUTCOME,  /* the result of installing the parcel: "" on success, otherwise the reason */
+        JOIN_LOST,     /* from the listener: the connection was lost during or after sending the parcel */
+        JOIN_TOO_MANY, /* from the listener: too many wrong tokens; the listener exits */
+        JOIN_LATE,     /* from the listener: the invitation has expired; the listener exits */
+        JOIN_TALKS
+};
+
+struct join_message {
+        enum join_talk kind;
+        size_t n;
+        uint8_t *bytes; /* `n` bytes followed by a NUL; the receiver frees them */
+};
+
+/* Send one message. Return 0 or a negative errno. */
+int join_talk_say(int fd, enum join_talk kind, const void *bytes, size_t n);
+int join_talk_say_text(int fd, enum join_talk kind, const char *text);
+/* Waits for the next message. Returns 0, -ENODATA if the peer has exited, or another negative errno. */
+int join_talk_hear(int fd, struct join_message *ret_message);
+
+/* Read or write exactly `n` bytes before the deadline `until`. Return 0, -ETIMEDOUT, -ENODATA if the peer has
+ * closed the connection, or another negative errno. The descriptor need not be non-blocking. */
+int join_read(int fd, void *bytes, size_t n, instant until);
+int join_write(int fd, const void *bytes, size_t n, instant until);

@@ -1,0 +1,23 @@
+/* Functions shared by `haven invite` and `haven join`. Both run as root, and leave all network communication
+ * to the unprivileged helper haven-join. */
+#pragma once
+
+#include "tools/cli/cli.h"
+#include "tools/cli/join/ipc.h"
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* Starts haven-join, which exits when the calling process does. `listening` is a listening socket that the
+ * helper inherits as descriptor 4, or -1 if there is none. Returns the caller's end of a socket pair that is
+ * connected to the helper, or a negative errno. */
+int join_start(char *const *argv, int listening, pid_t *ret_pid);
+/* Closes the socket to haven-join, and waits until the helper has exited. */
+void join_end(int fd, pid_t pid);
+
+/* Prints the commands that start havend on this machine. With `init`, they include `haven init`, which
+ * creates the persistent state. */
+void join_print_next(bool init);
+/* Returns true if the state directory holds valid persistent state, which a node needs in order to vote in
+ * leader elections. */
+bool join_has_state(void);

@@ -1,0 +1,268 @@
+/* `haven join`: fetches the cluster key and the configuration from the inviting node, and installs them. The
+ * helper haven-join (helper_client.c) handles the network. */
+#include "tools/cli/connection.h"
+#include "tools/cli/join/join.h"
+#include "tools/cli/join/bundle.h"
+#include "tools/cli/join/install.h"
+#include "tools/cli/join/token.h"
+#include "tools/cli/offline.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "tools/cli/json_result.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static void on_mistake(void *user, const char *file, int line, const char *text)
+{
+        config_print_mistake(stderr, file, line, text);
+}
+
+/* --- arguments --- */
+
+/* Parses the address that the user typed, and builds the message "HOST ADDRESS PORT" for haven-join. Returns
+ * false if the address is invalid. */
+static bool say_where(const char *typed, char *text, size_t size)
+{
+        char host[HOST_NAME_MAX + 1] = "", where[256];
+        unsigned port = HAVEN_PORT;
+        int end = 0;
+
+        gethostname(host, sizeof(host) - 1);
+        const char *colon = strrchr(typed, ':');
+        bool six = colon && strchr(typed, ':') != colon && typed[0] != '[';
+        if (strpbrk(typed, " \t\n/") || !typed[0] || strlen(typed) >= sizeof(where))
+                return false;
+        if (typed[0] == '[') { /* [fd00::1]:694 */
+                /* `end` is set after the bracket, and again after the port if there is one. */
+                if (sscanf(typed, "[%255[^]]]%n:%5u%n", where, &end, &port, &end) < 1 || !end || typed[end])
+                        return false;
+        } else if (colon && !six) {
+                if (sscanf(typed, "%255[^:]:%5u%n", where, &port, &end) != 2 || typed[end])
+                        return false;
+        } else {
+                text_copy(where, sizeof(where), typed);
+        }
+        if (port == 0 || port > UINT16_MAX)
+                return false;
+        snprintf(text, size, "%s %s %u", host[0] ? host : "?", where, port);
+        return true;
+}
+
+/* Reads the join token from the second argument or, if there is none, from standard input. The latter keeps
+ * the token out of the process list. Returns false if the token is mistyped. */
+static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
+{
+        char typed[128] = "";
+
+        if (a->count > 1)
+                return join_word_read(a->word[1], word);
+        if (isatty(STDIN_FILENO))
+                result_prompt(stderr, "token: ");
+        return fgets(typed, sizeof(typed), stdin) && join_word_read(typed, word);
+}
+
+/* --- installing the parcel --- */
+
+/* Computes the local path of a file in the parcel. A relative name is resolved against the directory of the
+ * main file `first`, and "" is the main file itself. */
+static int find_path(const char *first, const char *name, char path[static PATH_SIZE])
+{
+        const char *slash = strrchr(first, '/');
+        int n = !name[0] ? snprintf(path, PATH_SIZE, "%s", first)
+                : name[0] == '/' || !slash
+                        ? snprintf(path, PATH_SIZE, "%s", name)
+                        : snprintf(path, PATH_SIZE, "%.*s/%s", (int)(slash - first), first, name);
+
+        return n < PATH_SIZE ? 0 : -ENAMETOOLONG;
+}
+
+struct taking {
+        const struct join_parcel *parcel;
+        struct places places;
+        struct config *config;
+        /* this machine already had the same cluster key, so any persistent state here belongs to this
+         * cluster */
+        bool known;
+        char why[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
+};
+
+static bool fail(struct taking *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+static bool fail(struct taking *t, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(t->why, sizeof(t->why), format, args);
+        va_end(args);
+        return false;
+}
+
+static bool put(struct taking *t, const char *path, const struct join_file *f, unsigned mode)
+{
+        int error = place_file(&t->places, path, f->bytes, f->n, mode);
+
+        return error ? fail(t, "%s: %s", path, strerror(-error)) : true;
+}
+
+static bool put_configuration(struct taking *t)
+{
+        const char *first = offline_config_path();
+        char path[PATH_SIZE];
+
+        for (size_t i = 0; i < t->parcel->file_count; i++) {
+                const struct join_file *f = &t->parcel->file[i];
+                if (find_path(first, f->path, path) < 0)
+                        return fail(t, "%s: %s", f->path, strerror(ENAMETOOLONG));
+                if (!put(t, path, f, 0400 | (f->mode & 0644)))
+                        return false;
+        }
+        t->config = config_load(first, on_mistake, NULL);
+        if (!t->config)
+                return fail(
+                        t,
+                        "haven " HAVEN_VERSION
+                        " rejects the received configuration (see the errors above); if %s runs a newer version of haven, install that version on this machine",
+                        t->parcel->from);
+        return true;
+}
+
+static bool put_key(struct taking *t)
+{
+        const char *path = t->config->key_path;
+        size_t before = t->places.count;
+
+        if (!put(t, path, &t->parcel->key, 0600))
+                return false;
+        t->known = t->places.count > before && !t->places.place[before].fresh;
+        return true;
+}
+
+/* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. Such
+ * state belongs to another cluster, whose votes and alert state would be meaningless in this one. */
+static bool forget_other_cluster(struct taking *t)
+{
+        static const char *const names[] = {PATH_CLUSTER, "watch"};
+        char path[PATH_SIZE];
+
+        for (size_t i = 0; !t->known && i < COUNT(names); i++) {
+                path_join(CLI_STATE_DIR, names[i], path);
+                int error = place_nothing(&t->places, path);
+                if (error)
+                        return fail(t, "%s: %s", path, strerror(-error));
+        }
+        return true;
+}
+
+static bool check(struct taking *t)
+{
+        fflush(stdout);
+        return command_check(command_find("check"), &(struct arguments){0}) == CLI_DONE ||
+               fail(t,
+                    "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
+}
+
+static void print_needs(const struct taking *t)
+{
+        const struct config *c = t->config;
+        const char *before = "services that only haven may start (do not enable them in systemd): ";
+
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t r = 0; r < c->group[g].resource_count; r++)
+                        if (c->group[g].resource[r].kind == RESOURCE_SERVICE) {
+                                printf("%s%s", before, c->group[g].resource[r].name);
+                                before = ", ";
+                        }
+        if (before[0] == ',')
+                putchar('\n');
+}
+
+static enum cli_status take(const struct join_message *m, int fd)
+{
+        struct join_parcel p;
+        struct taking t = {.parcel = &p};
+
+        if (join_parcel_decode(m->bytes, m->n, &p) != 0)
+                return cli_fail(
+                        "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
+        bool good = put_configuration(&t) && put_key(&t) && forget_other_cluster(&t) && check(&t);
+        if (!good)
+                places_undo(&t.places);
+        join_talk_say_text(fd, JOIN_OUTCOME, t.why);
+        if (!good) {
+                config_free(t.config);
+                return cli_fail("cannot join, and nothing was changed on this machine: %s", t.why);
+        }
+        result_changed();
+        printf("this machine is now node %s of cluster %s\n", p.node, p.cluster);
+        for (size_t i = 0; i < t.places.count; i++)
+                if (t.places.place[i].aside[0])
+                        printf("the previous %s was saved as %s\n", t.places.place[i].path,
+                               t.places.place[i].aside);
+        print_needs(&t);
+        join_print_next(!p.runs && !join_has_state());
+        config_free(t.config);
+        return CLI_DONE;
+}
+
+/* --- the command --- */
+
+static enum cli_status fetch(const char *word, const char *hello)
+{
+        char *argv[] = {"haven-join", "call", NULL};
+        struct join_message m;
+        enum cli_status status;
+        pid_t pid;
+
+        int fd = join_start(argv, -1, &pid);
+        if (fd < 0)
+                return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
+                                strerror(-fd));
+        join_talk_say_text(fd, JOIN_WORD_IS, word);
+        join_talk_say_text(fd, JOIN_CALL, hello);
+        int error = join_talk_hear(fd, &m);
+        if (error) {
+                status = cli_fail("haven-join exited unexpectedly");
+        } else {
+                status = m.kind == JOIN_PARCEL ? take(&m, fd) : cli_fail("%s", text_clean((char *)m.bytes));
+                sodium_memzero(m.bytes, m.n);
+                free(m.bytes);
+        }
+        join_end(fd, pid);
+        return status;
+}
+
+enum cli_status command_join_cluster(const struct command *command, const struct arguments *a)
+{
+        char word[JOIN_WORD], hello[HOST_NAME_MAX + 300];
+        json_t *runs = ask_quietly(a->socket, "status");
+
+        if (runs) {
+                json_decref(runs);
+                return cli_fail(
+                        "havend is running, so this machine is already a cluster node; stop havend before "
+                        "joining another cluster");
+        }
+        if (geteuid() != 0)
+                return cli_fail("only root can join a cluster; try again with sudo");
+        if (!say_where(a->word[0], hello, sizeof(hello)))
+                return command_usage_error(
+                        command, "'%s' is not a valid address; use the address that 'haven invite' printed",
+                        a->word[0]);
+        if (sodium_init() == -1)
+                return cli_fail(
+                        "cannot initialize the random number generator (libsodium), which is needed to encrypt the connection; check that /dev/urandom is readable");
+        if (!take_word(a, word))
+                return cli_fail(
+                        "the token is mistyped; compare it with the command that 'haven invite' printed");
+        enum cli_status status = fetch(word, hello);
+        sodium_memzero(word, sizeof(word));
+        return status;
+}

@@ -1,0 +1,186 @@
+/* The entry point of haven(8): parses the global options, and runs the command. Also defines the small
+ * helpers of cli.h. */
+#include "tools/cli/cli.h"
+
+#include "api/view_json.h"
+#include "base/text.h"
+#include "tools/cli/json_result.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+bool cli_screen(void)
+{
+        const char *term = getenv("TERM");
+
+        return isatty(STDOUT_FILENO) && term && strcmp(term, "dumb") != 0;
+}
+
+bool cli_colour(void)
+{
+        const char *no = getenv("NO_COLOR"); /* See no-color.org. */
+
+        return cli_screen() && !(no && *no);
+}
+
+const char *cli_who(void)
+{
+        static char name[32];
+        const char *sudo = getenv("SUDO_USER");
+        const struct passwd *me = sudo && *sudo ? NULL : getpwuid(getuid());
+
+        text_copy(name, sizeof(name), sudo && *sudo ? sudo : me ? me->pw_name : "somebody");
+        return name;
+}
+
+bool cli_has_word(const char *words, const char *word)
+{
+        size_t n = strlen(word);
+
+        for (const char *at = words; n && (at = strstr(at, word)); at += n)
+                if ((at == words || at[-1] == ' ') && (at[n] == '\0' || at[n] == ' '))
+                        return true;
+        return false;
+}
+
+enum cli_status cli_fail(const char *format, ...)
+{
+        va_list args;
+        char *text;
+
+        va_start(args, format);
+        if (result_is_open() && vasprintf(&text, format, args) != -1) {
+                result_set("error", text_to_json(text));
+                free(text);
+        }
+        va_end(args);
+        fflush(stdout);
+        fputs("haven: ", stderr);
+        va_start(args, format);
+        vfprintf(stderr, format, args);
+        va_end(args);
+        fputc('\n', stderr);
+        return CLI_NOT_DONE;
+}
+
+static enum cli_status unknown_command(const char *name)
+{
+        const char *meant = command_nearest(name);
+
+        fprintf(stderr, "haven: unknown command '%s'%s%s%s; 'haven --help' lists the commands\n", name,
+                meant ? " (did you mean '" : "", meant ? meant : "", meant ? "'?)" : "");
+        return CLI_USAGE;
+}
+
+enum cli_status command_help(const struct command *command, const struct arguments *a)
+{
+        const struct command *about = a->count ? command_find(a->word[0]) : NULL;
+
+        if (a->count && !about)
+                return unknown_command(a->word[0]);
+        if (about)
+                usage_print_command(about, stdout);
+        else
+                usage_print(stdout);
+        return CLI_DONE;
+}
+
+static enum cli_status run(const char *socket, int argc, char **argv)
+{
+        const struct command *command = command_find(argv[0]);
+        struct arguments a = {.socket = socket};
+
+        if (!command)
+                return unknown_command(argv[0]);
+        enum cli_status status = arguments_parse(command, argc - 1, argv + 1, &a);
+        if (status != CLI_DONE)
+                return status;
+        if (a.given[OPTION_HELP]) {
+                usage_print_command(command, stdout);
+                return CLI_DONE;
+        }
+        if (a.given[OPTION_JSON] && !(command->options & 1ULL << OPTION_JSON) && !result_begin())
+                return CLI_NOT_DONE;
+        return result_end(command->run(command, &a));
+}
+
+enum cli_status cli_flush(void)
+{
+        errno = 0;
+        if (fflush(stdout) == 0 && !ferror(stdout))
+                return CLI_DONE;
+        int error = errno; /* 0 if only an earlier write failed; the cause of that failure is unknown here */
+        return cli_fail("cannot write the output%s%s", error ? ": " : "", error ? strerror(error) : "");
+}
+
+/* Flushes the output of a successful command, so that a write error, such as a full disk, is not reported as
+ * success. */
+static enum cli_status finish(enum cli_status status)
+{
+        return status == CLI_DONE ? cli_flush() : status;
+}
+
+/* Makes stdout line-buffered if it shares a pipe or file with stderr. Standard error is unbuffered, so
+ * buffered output would otherwise appear after the warnings and errors that follow it. */
+static void keep_output_in_order(void)
+{
+        struct stat out, err;
+
+        if (fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 && out.st_dev == err.st_dev &&
+            out.st_ino == err.st_ino)
+                setvbuf(stdout, NULL, _IOLBF, 0);
+}
+
+/* Returns the first command that one of the words names, or NULL. */
+static const struct command *first_command(int count, char **word)
+{
+        const struct command *command = NULL;
+
+        for (int i = 0; i < count && !command; i++)
+                command = command_find(word[i]);
+        return command;
+}
+
+int main(int argc, char **argv)
+{
+        const char *socket = getenv("HAVEN_SOCKET");
+        int i = 1;
+
+        keep_output_in_order();
+        if (!socket || !*socket)
+                socket = CLI_SOCKET;
+        for (; i < argc && argv[i][0] == '-'; i++) {
+                if (strcmp(argv[i], "-h") == 0 || strcmp(argv[i], "--help") == 0) {
+                        usage_print(stdout);
+                        return finish(CLI_DONE);
+                }
+                if (strcmp(argv[i], "--version") == 0) {
+                        puts("haven " HAVEN_VERSION);
+                        return finish(CLI_DONE);
+                }
+                if (strcmp(argv[i], "--complete") == 0) {
+                        complete_print(socket, argc - i - 1, argv + i + 1, stdout);
+                        return finish(CLI_DONE);
+                }
+                if ((strcmp(argv[i], "-s") == 0 || strcmp(argv[i], "--socket") == 0) && i + 1 < argc) {
+                        socket = argv[++i];
+                        continue;
+                }
+                fprintf(stderr,
+                        "haven: unknown or incomplete option '%s'; the options of a command must follow "
+                        "its name; see 'haven --help'\n",
+                        argv[i]);
+                return command_usage_status(first_command(argc - i, argv + i));
+        }
+        if (i == argc) {
+                usage_print(stderr);
+                return CLI_USAGE;
+        }
+        return finish(run(socket, argc - i, argv + i));
+}

@@ -1,0 +1,109 @@
+/* `haven mirror deleted` and `haven mirror restore`: list and restore the deleted files that the nodes of a
+ * mirror still keep. */
+#include "tools/cli/mirror/mirror.h"
+
+#include "base/net/ip.h"
+#include "base/json.h"
+#include "base/text.h"
+
+#include <string.h>
+#include <time.h>
+
+static json_t *new_request(const struct mirror_run *run, const char *operation)
+{
+        span since = {0};
+
+        if (run->arguments->given[OPTION_SINCE])
+                (void)span_parse(run->arguments->value[OPTION_SINCE], &since);
+        return json_pack("{s:s, s:I}", "operation", operation, "since_ms",
+                         (json_int_t)((since.us + 999) / 1000));
+}
+
+static void print_deleted(const struct mirror_run *run, const json_t *row)
+{
+        time_t when = (time_t)json_get_integer(row, "deleted");
+        char date[32] = "";
+        struct tm tm;
+
+        if (localtime_r(&when, &tm))
+                strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &tm);
+        printf("%s  %12lld  %s  ", date, json_get_integer(row, "size"), json_get_string(row, "node"));
+        mirror_print_path(run, row);
+        puts(strcmp(json_get_string(row, "type"), "directory") == 0 ? "/" : "");
+}
+
+void mirror_deleted(struct mirror_run *run)
+{
+        mirror_print_rows(run, new_request(run, "deleted"), print_deleted,
+                          "no matching deleted files are kept on any node");
+}
+
+static json_t *list_nodes(const struct mirror_run *run)
+{
+        json_t *nodes = json_array();
+
+        for (size_t i = 0; i < run->group->node_count; i++) {
+                const struct config_node *node = &run->config->node[run->group->node[i]];
+                char address[IP_TEXT] = "-";
+
+                if (config_node_ip(node))
+                        ip_format(config_node_ip(node), address);
+                json_array_append_new(nodes, json_pack("{s:s, s:s}", "name", node->name, "address", address));
+        }
+        return nodes;
+}
+
+/* Appends a row of the reply to the array `user`. The rows are printed only after the whole reply has
+ * arrived, so that a slow reader of the output, such as a pager, cannot block haven-mirror on the primary. */
+static void add_row(struct mirror_run *run, const json_t *row, void *user)
+{
+        json_array_append_new(user, json_deep_copy(row));
+}
+
+static size_t print_results(const struct mirror_run *run, const json_t *rows, const char *state)
+{
+        const json_t *row;
+        size_t i, count = 0;
+
+        json_array_foreach(rows, i, row)
+        {
+                if (strcmp(json_get_string(row, "state"), state) != 0)
+                        continue;
+                count++;
+                if (run->arguments->given[OPTION_JSON]) {
+                        mirror_print_json(run, row);
+                        continue;
+                }
+                printf("%-8s  ", state);
+                mirror_print_path(run, row);
+                fputs(json_object_get(row, "reason") ? ": " : "", stdout);
+                text_print(stdout, json_get_string(row, "reason"));
+                putchar('\n');
+        }
+        return count;
+}
+
+void mirror_restore(struct mirror_run *run)
+{
+        json_t *request = new_request(run, "restore"), *rows = json_array();
+
+        json_object_set_new(request, "nodes", list_nodes(run));
+        bool succeeded = mirror_request(run, MIRROR_PRIMARY, request, span_us(0), add_row, rows);
+        size_t restored = print_results(run, rows, "restored"), existing = print_results(run, rows, "exists"),
+               failed = print_results(run, rows, "failed");
+        json_decref(rows);
+        if (succeeded && failed > 0)
+                text_format(run->error, sizeof(run->error),
+                            "%zu file%s could not be restored; see the reasons in the list above", failed,
+                            failed > 1 ? "s" : "");
+        else if (succeeded && restored == 0)
+                text_format(
+                        run->error, sizeof(run->error), "nothing was restored at %s/%s: %s",
+                        run->mirror->name, run->path,
+                        existing
+                                ? "a file of that name exists, and haven does not overwrite files; rename the existing file first"
+                                : "no matching deleted files are kept on any node; see 'haven mirror deleted'");
+        else if (succeeded)
+                return;
+        mirror_report_error(run, MIRROR_PRIMARY);
+}

@@ -1,0 +1,99 @@
+/* `haven files --receiver NAME`: prints the configuration file for haven-mirror on a server that receives
+ * mirrored files but is not a cluster node. */
+#include "tools/cli/offline.h"
+
+#include "config/schema/schema.h"
+#include "net/heartbeat/key.h"
+#include "resource/mirror/net/keys.h"
+#include "resource/mirror/ipc.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+static bool has_receiver(const struct config_resource *r, const char *name)
+{
+        for (char **one = config_as_mirror(r)->receivers; one && *one; one++)
+                if (strcmp(*one, name) == 0)
+                        return true;
+        return false;
+}
+
+/* Prints those settings of the mirror that also apply on a receiver. Settings that have their default value
+ * are omitted. */
+static void print_options(const struct config_resource *r)
+{
+        struct target from = {.object = (void *)r};
+        const struct word *w;
+
+        for (size_t i = 0; (w = word_next("mirror", NULL, &i));) {
+                const char *name = config_mirror_receiver_name(w);
+                char *text = name ? word_text(w, &from) : NULL;
+                if (text && text[0] && strcmp(text, "{}") != 0)
+                        printf("    %s = %s\n", name, text);
+                free(text);
+        }
+}
+
+static void print_mirror(const struct config *c, const struct config_group *g,
+                         const struct config_resource *r, const char *receiver,
+                         const uint8_t secret[static SECRET_BYTES])
+{
+        char name[MIRROR_NAME], key[2 * SECRET_BYTES + 1], address[IP_TEXT];
+        uint8_t own[SECRET_BYTES];
+        const char *separator = "";
+
+        mirror_name(c->cluster, g->name, r->name, name);
+        secret_of_receiver(secret, name, receiver, own);
+        sodium_bin2hex(key, sizeof(key), own, sizeof(own));
+        fputs("mirror ", stdout);
+        quoted_print(r->name, stdout);
+        fputs(" {\n    name = ", stdout);
+        quoted_print(name, stdout);
+        fputs("\n    owners = {", stdout);
+        for (size_t i = 0; i < g->node_count; i++) {
+                const struct ip *ip = config_node_ip(&c->node[g->node[i]]);
+                if (!ip)
+                        continue;
+                printf("%s%s", separator, ip_format(ip, address));
+                separator = ", ";
+        }
+        printf("}\n    port = %d\n    key = %s\n", config_as_mirror(r)->port, key);
+        print_options(r);
+        puts("}");
+        sodium_memzero(key, sizeof(key));
+        sodium_memzero(own, sizeof(own));
+}
+
+enum cli_status files_print_receiver(const struct config *c, const char *receiver)
+{
+        char why[KEY_REASON], data[KEY_FOR_DATA];
+        uint8_t secret[SECRET_BYTES];
+        struct keyring keys;
+        size_t count = 0;
+
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        count += has_receiver(&c->group[g].resource[i], receiver);
+        if (count == 0)
+                return cli_fail(
+                        "%s has no mirror with receivers = {%s}; add that setting to a mirror section and run 'haven "
+                        "reload'",
+                        c->path, receiver);
+        if (key_load(c->key_path, &keys, why) < 0)
+                return cli_fail("%s", why);
+        key_for_data(&keys, data);
+        secret_of_mirrors(data, secret);
+        printf("# Install as /etc/haven/mirror.conf on %s with mode 0600. The keys in this file give "
+               "read access to the mirrored files.\n"
+               "receiver = %s\n",
+               receiver, receiver);
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (has_receiver(&c->group[g].resource[i], receiver))
+                                print_mirror(c, &c->group[g], &c->group[g].resource[i], receiver, secret);
+        key_wipe(&keys);
+        sodium_memzero(data, sizeof(data));
+        sodium_memzero(secret, sizeof(secret));
+        return CLI_DONE;
+}

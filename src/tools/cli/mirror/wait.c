@@ -1,0 +1,27 @@
+/* `haven mirror wait`: waits until all replicas have the changes that were made before the call. */
+#include "tools/cli/mirror/mirror.h"
+
+#define DEFAULT_TIMEOUT span_s(300)
+/* The primary enforces the user's timeout. This process waits that much longer, to allow for the time needed
+ * to reach the primary. */
+#define MARGIN span_s(15)
+
+static void print_replica(struct mirror_run *run, const json_t *row, void *user)
+{
+        if (run->arguments->given[OPTION_JSON])
+                mirror_print_json(run, row);
+}
+
+void mirror_wait_for_replicas(struct mirror_run *run)
+{
+        span timeout = DEFAULT_TIMEOUT;
+
+        if (run->arguments->given[OPTION_TIMEOUT])
+                (void)span_parse(run->arguments->value[OPTION_TIMEOUT], &timeout);
+        json_t *request =
+                json_pack("{s:s, s:I}", "operation", "wait", "timeout_ms", (json_int_t)(timeout.us / 1000));
+        if (!mirror_request(run, MIRROR_PRIMARY, request, span_add(timeout, MARGIN), print_replica, NULL))
+                mirror_report_error(run, MIRROR_PRIMARY);
+        else if (!run->arguments->given[OPTION_JSON])
+                printf("%s: all replicas are up to date\n", run->mirror->name);
+}

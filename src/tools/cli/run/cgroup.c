@@ -1,0 +1,147 @@
+/* Keeps track of all processes of a command that `haven run` or `haven lock` starts.
+ *
+ * The command runs in a cgroup below havend's, so that havend can kill it even if the supervising `haven`
+ * process (the client) is killed or suspended. If the client has permission, it creates that cgroup itself.
+ * Otherwise it asks havend to move the command into a cgroup. In the second case the client cannot write to
+ * cgroup.kill, so it kills the command's remaining processes one by one. */
+#include "tools/cli/run/run.h"
+
+#include "base/text.h"
+#include "tools/cli/connection.h"
+#include "api/library/status_file.h"
+#include "api/library/run_commands.h"
+#include "state/paths.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define ANSWER_TIMEOUT_S 10 /* long enough to outlast a restart of haven-core */
+#define RETRY_US         50000
+
+static bool write_to(const char *cgroup, const char *file, const char *text)
+{
+        char path[1100];
+
+        snprintf(path, sizeof(path), "%s/%s", cgroup, file);
+        int fd = open(path, O_WRONLY | O_CLOEXEC);
+        bool done = fd != -1 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+        if (fd != -1)
+                close(fd);
+        return done;
+}
+
+/* Reads a member of the status file (`struct page`) that libhaven does not expose. */
+static bool read_page(const char *directory, void *member, size_t size, off_t offset)
+{
+        char path[600];
+
+        snprintf(path, sizeof(path), "%s/" PAGE_FILE, directory);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        bool done = fd != -1 && pread(fd, member, size, offset) == (ssize_t)size;
+        if (fd != -1)
+                close(fd);
+        return done;
+}
+
+bool run_node_has_lease(const char *directory)
+{
+        instant until = {0};
+
+        return read_page(directory, &until.us, sizeof(until.us), offsetof(struct page, until_us)) &&
+               instant_before(instant_now(), until);
+}
+
+/* Creates a cgroup for the command below havend's, and stores its path in c->cgroup. Leaves c->cgroup empty
+ * if havend has no cgroup, or if this user may not create one there. */
+void run_confine_prepare(struct run_child *c, const char *directory, const char *name)
+{
+        char root[PAGE_PATH];
+
+        c->cgroup[0] = '\0';
+        if (!read_page(directory, root, sizeof(root), offsetof(struct page, cgroup_root)) || root[0] == '\0')
+                return;
+        root[sizeof(root) - 1] = '\0';
+        runs_cgroup(root, name, c->cgroup);
+        if (mkdir(c->cgroup, 0755) == -1 && errno != EEXIST) {
+                c->cgroup[0] = '\0';
+                return;
+        }
+        size_t used = strlen(c->cgroup);
+        snprintf(c->cgroup + used, sizeof(c->cgroup) - used, "/%d", (int)getpid());
+        rmdir(c->cgroup); /* An earlier process with this PID may have left the cgroup behind. */
+        if (mkdir(c->cgroup, 0755) == -1)
+                c->cgroup[0] = '\0';
+}
+
+/* Asks havend to move this process into a cgroup; havend identifies the process by its connection. Returns
+ * the response, or NULL if there is none or havend has too many clients. */
+static json_t *request_cgroup(const char *socket, const char *name)
+{
+        struct connection c;
+
+        if (connection_open(&c, socket, true) != CLI_DONE)
+                return NULL;
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "confine", name), ANSWER_TIMEOUT_S);
+        connection_close(&c);
+        const char *code = json_string_value(json_object_get(answer, "code"));
+        if (code && strcmp(code, "busy") == 0) {
+                json_decref(answer);
+                return NULL;
+        }
+        return answer;
+}
+
+enum run_confined run_confine_self(const struct run_child *c, const char *directory, const char *name,
+                                   char *why, size_t size)
+{
+        instant deadline = instant_add(instant_now(), span_s(ANSWER_TIMEOUT_S));
+        char socket[600];
+        json_t *answer;
+
+        if (c->cgroup[0] && write_to(c->cgroup, "cgroup.procs", "0"))
+                return RUN_CONFINED;
+        snprintf(socket, sizeof(socket), "%s/" PATH_LOCKS, directory);
+        while (!(answer = request_cgroup(socket, name))) {
+                if (instant_reached(instant_now(), deadline))
+                        return RUN_NO_ANSWER;
+                usleep(RETRY_US);
+        }
+        bool confined = json_is_true(json_object_get(answer, "ok"));
+        const char *error = json_string_value(json_object_get(answer, "error"));
+        /* A havend that supports this request includes the member "confine" in its response. Without that
+         * member, the error only means that havend is too old. */
+        text_copy(
+                why, size,
+                error && json_object_get(answer, "confine")
+                        ? error
+                        : "the running havend is too old to track the command in a cgroup; run 'haven restart' to switch to "
+                          "the installed version");
+        json_decref(answer);
+        return confined ? RUN_CONFINED : RUN_UNCONFINED;
+}
+
+void run_confine_kill(const struct run_child *c)
+{
+        if (c->cgroup[0])
+                write_to(c->cgroup, "cgroup.kill", "1");
+}
+
+void run_confine_clear(struct run_child *c)
+{
+        struct timespec moment = {.tv_nsec = 1000000};
+
+        if (!c->cgroup[0])
+                run_tree_kill(c);
+        /* Killed processes take a moment to leave the cgroup. */
+        for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
+                nanosleep(&moment, NULL);
+        if (c->cgroup[0]) {
+                *strrchr(c->cgroup, '/') = '\0';
+                rmdir(c->cgroup); /* This fails, harmlessly, while other commands use the parent cgroup. */
+                c->cgroup[0] = '\0';
+        }
+}

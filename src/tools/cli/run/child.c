@@ -1,0 +1,181 @@
+/* Starts, signals and reaps the command of `haven run` and `haven lock`. */
+#include "tools/cli/run/run.h"
+
+#include "tools/cli/json_result.h"
+
+#include "tools/cli/cli.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { CANNOT_RUN = 126, NOT_FOUND = 127 };
+
+static void set_environment(const char *group, const struct haven_role *role)
+{
+        char text[32];
+
+        if (group[0] == '@')
+                setenv("HAVEN_LOCK", group + 1, 1);
+        else
+                setenv("HAVEN_GROUP", group, 1);
+        snprintf(text, sizeof(text), "%u.%u", (unsigned)(role->token >> 32), (unsigned)role->token);
+        /* "TERM.N", the format that havend uses for the processes of a group */
+        setenv("HAVEN_EPOCH", text, 1);
+        snprintf(text, sizeof(text), "%llu", (unsigned long long)role->token);
+        setenv("HAVEN_TOKEN", text, 1);
+}
+
+static bool is_still_held(const struct run *r)
+{
+        struct haven_role now;
+
+        haven_role(r->haven, r->name, &now);
+        return now.state != HAVEN_AWAY && now.token == r->role.token;
+}
+
+/* Enters the cgroup, and returns true if the command may start. Runs in the child process. The order matters:
+ * havend can kill this process only once it is in the cgroup, so only after that is it safe to check that
+ * this node still has the group or lock. */
+static bool may_start(const struct run *r, const char *directory)
+{
+        const char *program = r->child.argv[0];
+        char why[200];
+        enum run_confined confined = run_confine_self(&r->child, directory, r->name, why, sizeof(why));
+
+        if (confined == RUN_NO_ANSWER) {
+                cli_fail("%s was not run: havend did not answer the request for a cgroup, which is needed to "
+                         "stop the command reliably; try again",
+                         program);
+                return false;
+        }
+        if (!is_still_held(r))
+                return false;
+        if (confined == RUN_UNCONFINED)
+                cli_fail(
+                        "warning: %s. If this haven process is killed or suspended, %s might keep running while "
+                        "another node runs the same command",
+                        why, program);
+        return true;
+}
+
+static bool switch_user(const struct passwd *user)
+{
+        char name[256];
+        uid_t uid = user->pw_uid;
+        gid_t gid = user->pw_gid;
+
+        snprintf(name, sizeof(name), "%s", user->pw_name);
+        setenv("HOME", user->pw_dir, 1);
+        setenv("USER", name, 1);
+        setenv("LOGNAME", name, 1);
+        if (uid == getuid() && uid == geteuid())
+                return true;
+        if (initgroups(name, gid) == 0 && setgid(gid) == 0 && setuid(uid) == 0)
+                return true;
+        cli_fail("cannot switch to user %s: %s; --user requires root", name, strerror(errno));
+        return false;
+}
+
+/* Arranges for this process to be killed when the client dies. The kernel clears this setting when the user
+ * ID changes, so the function must be called again afterwards. */
+static void die_with(pid_t parent)
+{
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        if (getppid() != parent)
+                _exit(CANNOT_RUN);
+}
+
+static void __attribute__((noreturn)) become(const struct run *r, const char *directory, pid_t parent)
+{
+        const struct run_child *c = &r->child;
+
+        die_with(parent);
+        result_leave();
+        if (!c->shares_terminal)
+                setpgid(0, 0);
+        if (!may_start(r, directory) || (c->user && !switch_user(c->user)))
+                _exit(CLI_NOT_RUN);
+        die_with(parent);
+        sigprocmask(SIG_SETMASK, &c->mask, NULL);
+        execvp(c->argv[0], c->argv);
+        int error = errno;
+        cli_fail("cannot run %s: %s", c->argv[0], strerror(error));
+        _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
+}
+
+/* Returns true if the client has a terminal. The controlling terminal is checked as well as standard input,
+ * because programs such as ssh and sudo prompt there even if standard input is a pipe. */
+static bool has_terminal(void)
+{
+        int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+
+        if (fd != -1)
+                close(fd);
+        return fd != -1 || isatty(STDIN_FILENO);
+}
+
+void run_child_start(struct run *r, const char *directory)
+{
+        struct run_child *c = &r->child;
+        pid_t self = getpid();
+
+        run_confine_prepare(c, directory, r->name);
+        run_tree_prepare(c);
+        set_environment(r->name, &r->role);
+        c->shares_terminal = has_terminal();
+        c->pid = fork();
+        if (c->pid == 0)
+                become(r, directory, self);
+        if (c->pid == -1)
+                cli_fail("cannot run %s: %s", c->argv[0], strerror(errno));
+        else if (!c->shares_terminal)
+                /* The child makes the same call, so that the process group exists whichever process runs
+                 * first. */
+                setpgid(c->pid, c->pid);
+}
+
+void run_child_signal(const struct run_child *c, int number)
+{
+        if (c->pid <= 0)
+                return;
+        if (number == SIGTERM) /* Signal the descendants first, while their parents are still alive. */
+                run_tree_signal(c, number);
+        kill(c->shares_terminal ? c->pid : -c->pid, number);
+}
+
+void run_child_kill(struct run_child *c)
+{
+        c->killed = true;
+        run_confine_kill(c);
+        run_child_signal(c, SIGKILL);
+        run_tree_signal(c, SIGKILL);
+}
+
+/* Checks for the exit without reaping the process. It stays a zombie until run_child_finish(), so that its
+ * process group ID cannot be reused while signals may still be sent to it. */
+bool run_child_has_exited(const struct run_child *c)
+{
+        siginfo_t info = {0};
+
+        return c->pid == -1 || waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+               info.si_pid != 0;
+}
+
+int run_child_finish(struct run_child *c)
+{
+        int status = 0;
+
+        if (c->pid == -1)
+                return CANNOT_RUN;
+        run_child_kill(c);
+        waitpid(c->pid, &status, 0);
+        run_confine_clear(c);
+        c->pid = -1;
+        return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}

@@ -1,0 +1,122 @@
+/* Finds, signals and reaps the processes that descend from the command of `haven run` or `haven lock`.
+ *
+ * The supervising `haven` process (the client) is a subreaper (PR_SET_CHILD_SUBREAPER). Orphaned descendants
+ * therefore become its children instead of those of init, and it receives SIGCHLD when the last one exits. */
+#include "tools/cli/run/run.h"
+
+#include "base/text.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+struct pids {
+        pid_t *pid;
+        size_t count, room;
+};
+
+static void append(struct pids *list, pid_t pid)
+{
+        if (list->count == list->room) {
+                pid_t *larger = reallocarray(list->pid, 2 * list->room + 64, sizeof(*larger));
+                if (!larger)
+                        return;
+                list->pid = larger;
+                list->room = 2 * list->room + 64;
+        }
+        list->pid[list->count++] = pid;
+}
+
+static bool is_inherited(const struct run_child *c, pid_t pid)
+{
+        for (size_t i = 0; i < c->inherited_count; i++)
+                if (c->inherited[i] == pid)
+                        return true;
+        return false;
+}
+
+/* Appends the children of all threads of `parent` to `list`. Skips the children that the client already had
+ * before it started the command. */
+static void list_children(const struct run_child *c, pid_t parent, struct pids *list)
+{
+        char path[320];
+        int pid;
+
+        snprintf(path, sizeof(path), "/proc/%d/task", (int)parent);
+        DIR *threads = opendir(path);
+        for (const struct dirent *thread; threads && (thread = readdir(threads));) {
+                snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, thread->d_name);
+                FILE *children = thread->d_name[0] == '.' ? NULL : fopen(path, "re");
+                while (children && fscanf(children, "%d", &pid) == 1)
+                        if (!is_inherited(c, pid))
+                                append(list, pid);
+                if (children)
+                        fclose(children);
+        }
+        if (threads)
+                closedir(threads);
+}
+
+/* Makes the client a subreaper, and records the children that it already has, because those do not belong to
+ * the command. A shell may have started them before it executed this program, as in `haven lock ... >
+ * >(logger)`. */
+void run_tree_prepare(struct run_child *c)
+{
+        struct pids children = {0};
+
+        prctl(PR_SET_CHILD_SUBREAPER, 1);
+        list_children(c, getpid(), &children);
+        for (size_t i = 0; i < children.count && c->inherited_count < COUNT(c->inherited); i++)
+                c->inherited[c->inherited_count++] = children.pid[i];
+        free(children.pid);
+}
+
+void run_tree_signal(const struct run_child *c, int number)
+{
+        struct pids all = {0};
+
+        list_children(c, getpid(), &all);
+        for (size_t i = 0; i < all.count; i++)
+                list_children(c, all.pid[i], &all);
+        for (size_t i = 0; i < all.count; i++)
+                if (all.pid[i] != c->pid && (c->shares_terminal || getpgid(all.pid[i]) != c->pid))
+                        kill(all.pid[i], number);
+        free(all.pid);
+}
+
+bool run_tree_reap(const struct run_child *c)
+{
+        bool running, reaped;
+
+        do { /* Repeat, because the children of an exited process become children of this one. */
+                struct pids orphans = {0};
+                running = reaped = false;
+                list_children(c, getpid(), &orphans);
+                for (size_t i = 0; i < orphans.count; i++) {
+                        if (orphans.pid[i] == c->pid)
+                                continue;
+                        pid_t result = waitpid(orphans.pid[i], NULL, WNOHANG);
+                        reaped |= result > 0;
+                        running |= result == 0;
+                }
+                free(orphans.pid);
+        } while (reaped && !running);
+        return running;
+}
+
+void run_tree_kill(const struct run_child *c)
+{
+        for (bool killed = true; killed;) { /* Each round kills one generation of processes. */
+                struct pids orphans = {0};
+                killed = false;
+                list_children(c, getpid(), &orphans);
+                for (size_t i = 0; i < orphans.count; i++)
+                        if (kill(orphans.pid[i], SIGKILL) == 0) {
+                                waitpid(orphans.pid[i], NULL, 0);
+                                killed = true;
+                        }
+                free(orphans.pid);
+        }
+}

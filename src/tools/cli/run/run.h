@@ -1,0 +1,110 @@
+/* Declarations shared by `haven run` and `haven lock`. Both run a user's command, and terminate it if the
+ * group stops running on this node or the lock is lost. In these files, "the client" is the `haven` process
+ * that supervises the command. */
+#pragma once
+
+#include "base/instant.h"
+#include "tools/cli/cli.h"
+#include "haven.h"
+
+#include <pwd.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* The command, and all processes that it starts. */
+struct run_child {
+        char **argv;
+        const struct passwd *user; /* the user to run as; NULL for the caller */
+        sigset_t mask; /* the signal mask for the command, from before the client blocked any signals */
+        pid_t pid;     /* also the process group ID, unless `shares_terminal` is set */
+        bool shares_terminal; /* the command shares the client's terminal, and therefore its process group */
+        bool killed;
+        char cgroup[1024]; /* the cgroup that this client has created; "" if none */
+        /* children that the client already had before it started the command; they are not part of the
+         * command */
+        pid_t inherited[64];
+        size_t inherited_count;
+};
+
+struct run {
+        const char *name; /* the group name, or "@" followed by the lock name */
+        struct haven *haven;
+        struct haven_role role;
+        int signals;
+        span grace;
+        struct run_child child;
+        instant kill_at; /* when to send SIGKILL; INSTANT_NEVER until the group or lock is being lost */
+        bool left;       /* the command is being terminated because the group or lock is being lost */
+        /* end of the grace period that began with SIGTERM; until then, the command's children may keep
+         * running after it has exited */
+        instant grace_end;
+        int conflict_status;
+};
+
+/* --- supervise.c --- */
+
+/* Opens libhaven on the run directory, and redirects signals to a signalfd. On failure, prints the reason and
+ * returns false. */
+bool run_open(struct run *r, const char *directory);
+void run_close(struct run *r);
+/* Parses the options that both commands have. Returns CLI_DONE, or prints an error and returns the exit
+ * status. */
+enum cli_status run_take_options(struct run *r, const struct command *command, const struct arguments *a);
+/* Updates `r->role`, and consumes pending libhaven events so that the handle's descriptor is no longer
+ * readable. Returns the result of haven_role() or, for a lock, of haven_lock(). */
+int run_look(struct run *r);
+/* Waits for a signal, a libhaven event or the time `due`. */
+void run_await(const struct run *r, instant due);
+/* Returns true if a signal has ended the wait for the group or lock, and prints a message in that case. */
+bool run_was_ended(const struct run *r);
+/* Records for --json that another node or program has the group or lock. Returns the exit status for that case. */
+int run_conflict(const struct run *r);
+/* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
+ * `haven`. */
+int run_command(struct run *r, const char *directory);
+
+/* --- child.c --- */
+
+/* Starts the command, with HAVEN_GROUP or HAVEN_LOCK, HAVEN_EPOCH and HAVEN_TOKEN in its environment. If the
+ * command cannot be executed, the child exits at once with status 126 or 127. */
+void run_child_start(struct run *r, const char *directory);
+/* Sends a signal to the command. SIGTERM reaches every process of the command. Other signals reach its
+ * process group, or only its main process if it shares the terminal. */
+void run_child_signal(const struct run_child *c, int number);
+/* Sends SIGKILL to every process of the command. */
+void run_child_kill(struct run_child *c);
+/* Returns true if the command's main process has exited. Its descendants may still run. */
+bool run_child_has_exited(const struct run_child *c);
+/* Kills the remaining processes. Returns the command's exit status, or 128 + the signal that ended it. */
+int run_child_finish(struct run_child *c);
+
+/* --- process_tree.c --- */
+
+/* Makes the client a subreaper, so that it becomes the parent of any process of the command whose own parent
+ * exits (an orphan). Call before the fork. */
+void run_tree_prepare(struct run_child *c);
+/* Signals the descendants of the command that a signal to its process group does not reach. */
+void run_tree_signal(const struct run_child *c, int number);
+/* Reaps the orphans that have exited. Returns true if any orphan is still running. */
+bool run_tree_reap(const struct run_child *c);
+/* Kills and reaps all orphans. Call after the command has been reaped. */
+void run_tree_kill(const struct run_child *c);
+
+/* --- cgroup.c --- */
+
+enum run_confined { RUN_CONFINED, RUN_UNCONFINED, RUN_NO_ANSWER };
+
+/* Creates a cgroup for the command if this user may. Call before the fork. */
+void run_confine_prepare(struct run_child *c, const char *directory, const char *name);
+/* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
+ * RUN_CONFINED on success, RUN_NO_ANSWER if havend does not respond, or RUN_UNCONFINED with the reason in
+ * `why`. */
+enum run_confined run_confine_self(const struct run_child *c, const char *directory, const char *name,
+                                   char *why, size_t size);
+/* Returns true if this node has a valid cluster lease, and thus a quorum. */
+bool run_node_has_lease(const char *directory);
+void run_confine_kill(const struct run_child *c);
+/* Ends the processes that the command left behind, and removes the cgroup. Call after the command has been
+ * reaped. */
+void run_confine_clear(struct run_child *c);

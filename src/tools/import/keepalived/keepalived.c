@@ -1,0 +1,426 @@
+/* The main file of the keepalived importer. It reads each node's file, imports the timing, nodes and mail
+ * settings, and calls the other keepalived_ files for the rest. */
+#include "tools/import/keepalived/keepalived.h"
+
+#include "base/text.h"
+#include "tools/import/keepalived/keepalived_internal.h"
+#include "tools/import/keepalived/parser.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SECOND 1000000
+
+int64_t ka_time(const struct directive *d, int64_t fallback)
+{
+        char *end;
+        double s = d ? strtod(directive_word(d, 1), &end) : 0;
+
+        return d && end != directive_word(d, 1) && s >= 0 && s < 1e7 ? llround(s * SECOND) : fallback;
+}
+
+int ka_number(const struct directive *d, int fallback)
+{
+        char *end;
+        long n = d ? strtol(directive_word(d, 1), &end, 10) : 0;
+
+        return d && end != directive_word(d, 1) && labs(n) < 1000000000 ? (int)n : fallback;
+}
+
+const char *ka_time_text(struct import *im, int64_t us)
+{
+        if (us % SECOND == 0)
+                return arena_format(&im->arena, "%llds", (long long)(us / SECOND));
+        if (us > SECOND && us % 100000 == 0)
+                return arena_format(&im->arena, "%.1fs", (double)us / SECOND);
+        if (us % 1000 == 0)
+                return arena_format(&im->arena, "%lldms", (long long)(us / 1000));
+        return arena_format(&im->arena, "%lldus", (long long)us);
+}
+
+struct directive *ka_setting(const struct ka *k, int node, struct directive *in, const char *word,
+                             const char *global_word)
+{
+        struct directive *d = directive_use(in, word),
+                         *global = directive_use(k->node[node].global, global_word);
+
+        return d ? d : global;
+}
+
+/* The import searches all instances for each group, so the number of instances is limited. */
+#define INSTANCES_MAX 2048
+
+static void refuse_excess_instances(struct import *im, struct directive *conf)
+{
+        struct directive *d = directive_use(conf, "vrrp_instance");
+
+        for (int i = 0; d && i < INSTANCES_MAX; i++)
+                d = directive_next(d, "vrrp_instance");
+        if (d)
+                refuse(im, d->at,
+                       "too many vrrp_instance blocks: the import accepts at most %d for each node; divide the "
+                       "configuration",
+                       INSTANCES_MAX);
+}
+
+/* Reads the file of one node from an argument NAME=FILE. A FILE without a name belongs to this machine. */
+static void read_node(struct ka *k, const char *word)
+{
+        struct import *im = k->im;
+        const char *equals = strchr(word, '=');
+        struct ka_node *n = &k->node[k->node_count];
+
+        if (k->node_count == KA_NODES) {
+                refuse(im, (struct place){word, 0},
+                       "too many files: specify one file for each node; haven supports at most %d nodes",
+                       KA_NODES);
+                return;
+        }
+        if (equals == word || (equals && !equals[1])) {
+                refuse(im, (struct place){word, 0},
+                       "this argument does not have the form NODE=FILE; write, for example, "
+                       "web1=keepalived.conf");
+                return;
+        }
+        n->path = equals ? equals + 1 : word;
+        n->name = equals ? arena_text(&im->arena, word, (size_t)(equals - word)) : im->machine.host;
+        for (int i = 0; i < k->node_count; i++)
+                if (strcmp(k->node[i].name, n->name) == 0) {
+                        refuse(im, (struct place){n->path, 0},
+                               "node %s is specified twice; specify one file for each node, as in web1=FILE web2=FILE",
+                               n->name);
+                        return;
+                }
+        n->name = import_node_name(im, n->name, (struct place){n->path, 0});
+        n->conf = keepalived_read(im, n->path, n->name);
+        if (n->conf)
+                ka_drop_ignored(im, n->conf);
+        refuse_excess_instances(im, n->conf);
+        n->global = directive_use(n->conf, "global_defs");
+        k->node_count++;
+}
+
+/* Returns the node's address according to the VRRP instances, or NULL. The first choice is the source address
+ * in the node's own file. With two nodes, the second choice is the only unicast peer in the other node's
+ * file. */
+static const char *node_address(struct ka *k, int node)
+{
+        const char *from = NULL;
+
+        for (const struct ka_instance *i = k->instance; i; i = i->next)
+                for (int other = 0; other < k->node_count; other++) {
+                        struct directive *own = directive_use(i->of[other], "unicast_src_ip"),
+                                         *multi = directive_use(i->of[other], "mcast_src_ip"),
+                                         *peers = directive_use(i->of[other], "unicast_peer");
+                        if (peers)
+                                directive_use_all(peers);
+                        own = own ? own : multi;
+                        if (other == node && own)
+                                return directive_word(own, 1);
+                        if (other != node && k->node_count == 2 && peers && peers->first &&
+                            !peers->first->next)
+                                from = directive_word(peers->first, 0);
+                }
+        return from;
+}
+
+static void draft_nodes(struct ka *k)
+{
+        for (int n = 0; n < k->node_count; n++)
+                k->node[n].item = import_node(k->im, k->node[n].name, node_address(k, n),
+                                              (struct place){k->node[n].path, 0});
+        if (k->node_count == 1)
+                remark(k->im, REMARK_OTHER, (struct place){k->node[0].path, 0}, NULL,
+                       "only one node was imported; to import all nodes, repeat the import with the "
+                       "keepalived.conf of every node, as in web1=FILE web2=FILE");
+}
+
+/* Returns the failure timeout of the instance in microseconds: how long the node with the second-highest
+ * priority waits without advertisements before it takes over (Master_Down_Interval in RFC 5798, 6.1).
+ * `advert` is the advertisement interval. */
+static int64_t silence(struct ka *k, const struct ka_instance *i, int64_t advert)
+{
+        const struct ka_group *g = i->group;
+        int next = g->order[g->node_count > 1 ? 1 : 0],
+            priority = i->priority[next] ? i->priority[next] : 100;
+        struct directive *in = i->of[next] ? i->of[next] : i->of[g->order[0]];
+        int adverts = ka_number(ka_setting(k, next, in, "down_timer_adverts", "vrrp_down_timer_adverts"), 3);
+        int version = ka_number(ka_setting(k, next, in, "version", "vrrp_version"), 2);
+        int64_t skew = (256 - priority) * (version == 3 ? advert : SECOND) / 256;
+
+        return (adverts < 3 ? 3 : adverts) * advert + skew;
+}
+
+/* Reports the instances whose advertisement interval in keepalived differs from haven's `heartbeat`. */
+static void report_intervals(struct ka *k, int64_t heartbeat)
+{
+        for (const struct ka_instance *i = k->instance; i; i = i->next)
+                for (int n = 0; n < k->node_count; n++) {
+                        const struct directive *d = directive_use(i->of[n], "advert_int");
+                        int version = ka_number(ka_setting(k, n, i->of[n], "version", "vrrp_version"), 2);
+                        if (i->of[n] && ka_time(d, SECOND) > heartbeat)
+                                remark(k->im, REMARK_OTHER, d ? d->at : i->of[n]->at, NULL,
+                                       "advert_int differs between the instances, but haven has one heartbeat interval for all "
+                                       "groups and uses the shortest; this instance therefore fails over sooner than before");
+                        if (d && version != 3 && ka_time(d, SECOND) % SECOND)
+                                remark(k->im, REMARK_OTHER, d->at, NULL,
+                                       "advert_int: with VRRP version 2, keepalived rounds this value to whole seconds, whereas "
+                                       "haven uses it as written; to keep the previous timing, adjust 'heartbeat' and 'dead' in the "
+                                       "cluster section");
+                }
+}
+
+static void draft_timing(struct ka *k, struct item *cluster)
+{
+        int64_t least = INT64_MAX, dead = 0;
+        struct directive *said = NULL;
+
+        for (const struct ka_instance *i = k->instance; i; i = i->next)
+                for (int n = 0; n < k->node_count; n++) {
+                        struct directive *d = directive_use(i->of[n], "advert_int");
+                        int64_t advert = ka_time(d, SECOND);
+                        if (!i->of[n] || advert >= least)
+                                continue;
+                        least = advert < 10000 ? 10000 : advert;
+                        dead = silence(k, i, least);
+                        said = d ? d : i->of[n];
+                }
+        if (!said)
+                return;
+        report_intervals(k, least);
+        if (least > 10 * SECOND) {
+                remark(k->im, REMARK_OTHER, said->at, NULL,
+                       "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
+                least = 10 * SECOND;
+        }
+        dead = (dead + 99999) / 100000 * 100000;
+        item_set(k->im, cluster, "heartbeat", "%s", ka_time_text(k->im, least));
+        item_set(k->im, cluster, "dead", "%s",
+                 ka_time_text(k->im, dead > 300LL * SECOND ? 300LL * SECOND : dead));
+        remark(k->im, REMARK_OTHER, said->at, cluster,
+               "advert_int became the settings 'heartbeat' (heartbeat interval) and 'dead' (failure timeout, "
+               "which includes VRRP's skew time); if you remove both settings, haven's defaults apply and "
+               "failover begins after half a second");
+}
+
+static bool is_sample(const char *address)
+{
+        size_t n = strlen(address);
+
+        return strcmp(address, "acassen") == 0 || (n > 13 && strcmp(address + n - 13, "@firewall.loc") == 0);
+}
+
+/* Returns true if the block or any nested block enables mail with smtp_alert. If `servers_do` is true, any
+ * real_server counts too, because keepalived then sends mail about real servers by default. */
+static bool sends_mail(const struct directive *in, bool servers_do)
+{
+        for (const struct directive *d = in->first; d; d = d->next)
+                if ((strncmp(directive_word(d, 0), "smtp_alert", 10) == 0 &&
+                     !text_has_word("no,off,false", directive_word(d, 1))) ||
+                    (servers_do && strcmp(directive_word(d, 0), "real_server") == 0) ||
+                    sends_mail(d, servers_do))
+                        return true;
+        return false;
+}
+
+/* Returns the recipients of a node's mail, or NULL if keepalived sends none. */
+static struct directive *recipients(struct ka *k, const struct ka_node *n)
+{
+        struct directive *to = directive_use(n->global, "notification_email");
+        bool has_server = directive_use(n->global, "smtp_server");
+
+        if (!to || (has_server && sends_mail(n->conf, !directive_use(n->global, "no_checker_emails"))))
+                return to;
+        directive_use_all(to);
+        remark(k->im, REMARK_LEFT, to->at, NULL,
+               "notification_email: keepalived sends no mail with this file, because %s is not set, so haven sends "
+               "none either; to get mail, add an 'alert mail' section",
+               has_server ? "smtp_alert" : "smtp_server");
+        return NULL;
+}
+
+static void draft_mail(struct ka *k)
+{
+        struct import *im = k->im;
+        struct item *alert = NULL;
+        struct names told = {.arena = &im->arena};
+
+        for (int n = 0; n < k->node_count; n++) {
+                struct directive *global = k->node[n].global, *to = recipients(k, &k->node[n]);
+                struct directive *from = directive_use(global, "notification_email_from"),
+                                 *server = directive_use(global, "smtp_server");
+                for (struct directive *d = to ? to->first : NULL; d; d = d->next) {
+                        const char *address = directive_word(d, 0);
+                        d->used = true;
+                        if (is_sample(address)) {
+                                remark(im, REMARK_LEFT, d->at, NULL,
+                                       "mail address %s is not imported, because it is a placeholder from "
+                                       "keepalived's sample configuration",
+                                       address);
+                                continue;
+                        }
+                        if (!alert) {
+                                alert = item_section(im, NULL, "alert", "mail");
+                                alert->comment = to->comment;
+                                remark(im, REMARK_OTHER, to->at, alert,
+                                       "notification_email became 'alert mail', which reports all events; to "
+                                       "report only some events, list them in the 'on' setting of that "
+                                       "section");
+                        }
+                        if (!names_find(&told, address))
+                                item_add(im, alert, "to", address);
+                        names_put(&told, address, d);
+                }
+                if (alert && from && !item_find(alert, "from") && !is_sample(directive_word(from, 1)))
+                        item_set(im, alert, "from", "%s", directive_word(from, 1));
+                if (alert && server && !item_find(alert, "server")) {
+                        const char *host = directive_word(server, 1), *port = directive_word(server, 2);
+                        bool six = strchr(host, ':');
+                        item_set(im, alert, "server", "smtp://%s%s%s%s%s", six ? "[" : "", host,
+                                 six ? "]" : "", *port ? ":" : "", port);
+                }
+        }
+}
+
+#define NO_DIRECTOR                                                                                          \
+        "haven synchronizes IPVS connections only for its own load balancer, and the file has no virtual_server; no action is needed unless another program manages IPVS"
+
+static const struct reason reasons[] = {
+        {"smtp_connect_timeout", NULL},
+        {"smtp_alert",
+         "'alert mail' applies to all groups; to get mail about only some groups, list those groups in the "
+         "'for' setting of the alert section"},
+        {"smtp_helo_name", "haven's SMTP greeting contains the host name of the node that sends the mail"},
+        {"router_id", NULL},
+        {"authentication",
+         "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
+        {"use_vmac", "no virtual IP of this instance is on the instance's interface"},
+        {"vmac_xmit_base", NULL},
+        {"virtual_router_id", NULL},
+        {"state", NULL},
+        {"script_user", NULL},
+        {"enable_script_security",
+         "keepalived refused to run a script as root if another user could modify it, but haven does not test this; make sure that only root can write to the scripts and their directories"},
+        {"vrrp_skip_check_adv_addr", NULL},
+        {"vrrp_strict", NULL},
+        {"strict_mode", NULL},
+        {"vrrp_garp_interval", NULL},
+        {"vrrp_gna_interval", NULL},
+        /* This keyword is left unimported only if there is no virtual IP to announce. */
+        {"vrrp_garp_master_refresh", NULL},
+        {"vrrp_garp_master_refresh_repeat", NULL},
+        {"garp_master_refresh", NULL},
+        {"garp_master_delay", NULL},
+        {"garp_master_repeat", NULL},
+        {"garp_lower_prio_repeat", NULL},
+        {"vrrp_garp_master_delay", NULL},
+        {"vrrp_garp_master_repeat", NULL},
+        {"vrrp_iptables", "this option is not needed: it affects only the firewall rules for "
+                          "keepalived's no_accept mode, and haven does not support that mode"},
+        {"vrrp_mcast_group4",
+         "haven sends heartbeats by unicast; to use a multicast group, set 'multicast' in each node section"},
+        {"vrrp_version", NULL},
+        {"version", NULL},
+        {"accept", NULL},
+        {"no_accept", "with haven, the active node always accepts packets addressed to the virtual IP; use "
+                      "nftables to block them"},
+        {"debug", NULL},
+        {"sync_group_tracking_weight", NULL},
+        {"global_tracking", NULL},
+        {"no_checker_emails",
+         "'alert mail' also reports real servers; to report only some events, list them in the 'on' setting of that section"},
+        {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
+        {"lvs_sync_daemon", NO_DIRECTOR},
+        {"lvs_sync_daemon_interface", NO_DIRECTOR},
+        {"linkbeat_use_polling", NULL},
+        {"preempt", NULL},
+        {"nat_mask", NULL},
+        {"ip_family", NULL},
+        {"ha_suspend", NULL},
+        {"warmup", NULL},
+        {"snmp_name", NULL},
+        {"delay", NULL},
+        {"helo_name", NULL},
+        {"garp_master_refresh_repeat", NULL},
+        {"alpha", "haven assumes at startup that a real server is up, and sends it connections until a "
+                  "health check fails; notify_up therefore does not run at startup"},
+        {"omega",
+         "haven keeps the IPVS table on the old node after a failover of the load "
+         "balancer, so that established connections are not interrupted; notify_down and quorum_down "
+         "do not run when haven stops"},
+        {"UDP_CHECK", "haven has no generic UDP check; use 'check dns', 'check sip' or 'check radius', or a "
+                      "'check command' that runs your own UDP test"},
+        {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},
+        {"FILE_CHECK", "haven cannot control a real server through a file; use 'haven drain' and 'haven "
+                       "undrain' to disable and enable a real server manually"},
+        {"linkbeat_interfaces", NULL},
+        {"static_routes", "haven does not manage static routes; put static routes in the system's network "
+                          "configuration"},
+        {"static_ipaddress", "haven does not manage static addresses; put static addresses in the system's "
+                             "network configuration"},
+        {"static_rules", "haven does not manage static routing rules; put static rules in the system's "
+                         "network configuration"},
+        {"enable_snmp_vrrp", "haven does not support SNMP; for monitoring, use 'haven status --json' and "
+                             "'alert' sections instead"},
+        {"enable_snmp_keepalived", "haven does not support SNMP; for monitoring, use 'haven status --json' "
+                                   "and 'alert' sections instead"},
+        {"enable_snmp_checker", "haven does not support SNMP; for monitoring, use 'haven status --json' and "
+                                "'alert' sections instead"},
+        {"enable_traps", "haven does not send SNMP traps; use an 'alert' section to report state changes"},
+        {"enable_dbus", "haven has no D-Bus interface; for monitoring, use 'haven status --json' and 'alert' "
+                        "sections instead"},
+        {"vrrp_startup_delay", "the closest equivalent is 'start-wait' in the cluster section, which sets "
+                               "how long a starting node waits for the other nodes"},
+        {"notify_fifo", "haven does not write to a FIFO; use 'haven events -f --json', which prints each "
+                        "event as it occurs"},
+        {"vrrp_notify_fifo", "haven does not write to a FIFO; use 'haven events -f --json', which prints "
+                             "each event as it occurs"},
+        {"track_file", "haven does not read a priority from a file; add a 'check command' whose program "
+                       "reads the file"},
+        {"bfd_instance",
+         "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
+         "'heartbeat') and the failure timeout (setting 'dead')"},
+        {"track_bfd",
+         "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
+         "'heartbeat') and the failure timeout (setting 'dead')"},
+        {"vrrp_priority", NULL},
+        {"checker_priority", NULL},
+        {"vrrp_rt_priority", NULL},
+        {"process_names", NULL},
+        {"max_auto_priority", NULL},
+        {"dynamic_interfaces", NULL},
+        {"default_interface", NULL},
+        {"SSL", "set 'certificate', 'key' and 'ca' in each 'check http' section instead"},
+        {NULL, NULL},
+};
+
+void import_keepalived(struct import *im, int count, char *const *word)
+{
+        struct ka k = {.im = im, .owners.arena = &im->arena};
+        k.group_end = &k.group;
+        struct item *cluster = item_section(im, NULL, "cluster", "ha");
+
+        for (int i = 0; i < count && !im->failed; i++)
+                read_node(&k, word[i]);
+        if (im->failed)
+                return;
+        ka_vrrp(&k);
+        ka_report_invalid_instances(&k);
+        draft_timing(&k, cluster);
+        draft_nodes(&k);
+        ka_groups(&k);
+        ka_track(&k);
+        ka_lvs(&k);
+        ka_addresses(&k);
+        ka_audit_addresses(&k);
+        ka_notify(&k);
+        ka_prefer(&k);
+        draft_mail(&k);
+        if (!k.group)
+                remark(im, REMARK_WRITE, (struct place){k.node[0].path, 0}, NULL,
+                       "add a group to the new configuration: nothing was imported, because the file has no "
+                       "vrrp_instance and no virtual_server");
+        for (int n = 0; n < k.node_count; n++)
+                directive_report(im, k.node[n].conf, reasons);
+}

@@ -1,0 +1,384 @@
+/* The tokenizer and parser for keepalived.conf, used by the keepalived importer. See parser.h. */
+#include "tools/import/keepalived/parser.h"
+
+#include "config/parser/syntax_tree.h"
+
+#include <ctype.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define FILES_MAX     256
+#define INCLUDE_DEPTH 16
+#define BLOCK_DEPTH   64
+#define EXPANDED_MAX  (16 * 1024 * 1024) /* total size of all lines after parameter substitution */
+#define EXPAND_DEPTH  8
+
+struct reader {
+        struct import *im;
+        const char *id;
+        struct names parameters; /* values of $NAME */
+        struct directive *in;    /* the innermost open block */
+        int depth, files, include_depth;
+        size_t expanded;
+        struct growing comment;
+        char *letters; /* buffer for the longest word of a line */
+        size_t letters_size;
+        const char **word; /* the words of the current line */
+        size_t word_size;
+};
+
+static void read_file(struct reader *r, const char *path);
+
+/* Returns the start of a comment outside quotes, or the end of the line if there is none. */
+static char *find_comment(char *line)
+{
+        char quote = 0;
+
+        for (; *line; line++) {
+                if (*line == '\\' && line[1])
+                        line++;
+                else if (quote)
+                        quote = *line == quote ? 0 : quote;
+                else if (*line == '"' || *line == '\'')
+                        quote = *line;
+                else if (*line == '#' || *line == '!')
+                        break;
+        }
+        return line;
+}
+
+/* Writes `text` with the parameters "$NAME" and "${NAME}" replaced, recursively. */
+static void expand_into(struct reader *r, const char *text, int depth, FILE *to)
+{
+        while (*text && r->expanded < EXPANDED_MAX) {
+                bool braced = text[0] == '$' && text[1] == '{';
+                const char *name = text + 1 + braced, *value = NULL;
+                size_t n = text[0] == '$' ? 0 : strcspn(text, "$");
+                if (n) {
+                        r->expanded += n;
+                        fwrite(text, 1, n, to);
+                        text += n;
+                        continue;
+                }
+                while (isalnum((unsigned char)name[n]) || name[n] == '_')
+                        n++;
+                if (n && depth < EXPAND_DEPTH && (!braced || name[n] == '}'))
+                        value = names_find(&r->parameters, arena_text(&r->im->arena, name, n));
+                if (value)
+                        expand_into(r, value, depth + 1, to);
+                else
+                        fputc('$', to);
+                text = value ? name + n + braced : text + 1;
+                r->expanded++;
+        }
+}
+
+static char *expand(struct reader *r, char *line, struct place at)
+{
+        char *text = NULL;
+        size_t size;
+
+        if (!strchr(line, '$') || !r->parameters.count)
+                return line;
+        FILE *to = open_memstream(&text, &size);
+        if (!to)
+                abort();
+        expand_into(r, line, 0, to);
+        fclose(to);
+        if (r->expanded >= EXPANDED_MAX)
+                refuse(r->im, at, "the file is larger than %d MiB after parameter substitution",
+                       EXPANDED_MAX >> 20);
+        line = arena_text(&r->im->arena, text, size);
+        free(text);
+        return line;
+}
+
+/* Handles a definition $NAME=VALUE at the beginning of a line. Returns false for any other line. */
+static bool take_parameter(struct reader *r, const char *line)
+{
+        size_t n = 1;
+
+        if (line[0] != '$')
+                return false;
+        while (isalnum((unsigned char)line[n]) || line[n] == '_')
+                n++;
+        if (n == 1 || line[n] != '=')
+                return false;
+        names_put(&r->parameters, arena_text(&r->im->arena, line + 1, n - 1),
+                  arena_text(&r->im->arena, line + n + 1, strlen(line + n + 1)));
+        return true;
+}
+
+static char unescape_number(const char **at, size_t digits, int base)
+{
+        unsigned value = 0;
+
+        for (size_t i = 0; i < digits; i++)
+                value = value * (unsigned)base + (unsigned)strtol((char[]){(*at)[i], '\0'}, NULL, base);
+        *at += digits - 1;
+        return (char)value;
+}
+
+char keepalived_unescape(const char **at)
+{
+        static const char from[] = "abEfnrtv", to[] = "\a\b\033\f\n\r\t\v";
+        const char *c = ++*at, *named = strchr(from, *c);
+        size_t octal = strspn(c, "01234567");
+
+        if (*c == 'x' && isxdigit((unsigned char)c[1])) {
+                ++*at;
+                return unescape_number(at, strspn(*at, "0123456789abcdefABCDEF"), 16);
+        }
+        if (octal)
+                return unescape_number(at, octal < 3 ? octal : 3, 8);
+        if (*c == 'c' && c[1])
+                return (char)(*++*at & 0x1f);
+        return named ? to[named - from] : *c;
+}
+
+/* Returns the next word without its quotes, or NULL at the end of the line. A brace at the start or end of a
+ * word is a separate word. */
+static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
+{
+        char *to = r->letters, quote = 0;
+        const char *c = *at;
+        bool has_brace = false;
+
+        while (isspace((unsigned char)*c))
+                c++;
+        *ret_quoted = false;
+        const char *template = strncmp(c, "{{", 2) == 0 ? strstr(c, "}}") : NULL;
+        if (template) { /* an unexpanded template placeholder */
+                *at = template + 2;
+                *ret_quoted = true;
+                return arena_text(&r->im->arena, c, (size_t)(*at - c));
+        }
+        if (*c == '{' || *c == '}') {
+                *at = c + 1;
+                return arena_text(&r->im->arena, c, 1);
+        }
+        for (; *c && (quote || !isspace((unsigned char)*c)); c++) {
+                bool at_edge = !quote && (!c[1] || isspace((unsigned char)c[1]));
+                if (at_edge && (*c == '{' || (*c == '}' && !has_brace)))
+                        break;
+                if (*c == '\\' && c[1]) {
+                        *to++ = keepalived_unescape(&c);
+                } else if ((quote && *c == quote) || (!quote && (*c == '"' || *c == '\''))) {
+                        quote = quote ? 0 : *c;
+                        *ret_quoted = true;
+                } else {
+                        has_brace |= *c == '{';
+                        *to++ = *c;
+                }
+        }
+        if (c == *at + strspn(*at, " \t\f\v\r") && !*c)
+                return NULL;
+        *at = c;
+        return arena_text(&r->im->arena, r->letters, (size_t)(to - r->letters));
+}
+
+/* Returns true if it is harmless that an include matches no file. That is the case for a wildcard pattern
+ * whose directory exists. In any other case, a file that the configuration needs is missing on this
+ * machine. */
+static bool may_find_nothing(struct reader *r, const char *pattern)
+{
+        const char *slash = strrchr(pattern, '/'), *file = slash ? slash + 1 : pattern;
+
+        return strpbrk(file, "*?[") &&
+               (!slash || access(arena_text(&r->im->arena, pattern, (size_t)(slash - pattern)), F_OK) == 0);
+}
+
+static void include(struct reader *r, const struct directive *d, struct place at)
+{
+        const char *pattern = directive_word(d, 1), *slash = strrchr(at.file, '/');
+        glob_t found;
+
+        if (pattern[0] != '/' && slash)
+                pattern = arena_format(&r->im->arena, "%.*s/%s", (int)(slash - at.file), at.file, pattern);
+        if (r->include_depth >= INCLUDE_DEPTH) {
+                refuse(r->im, at, "includes are nested more than %d levels deep", INCLUDE_DEPTH);
+                return;
+        }
+        if (glob(pattern, GLOB_BRACE, NULL, &found) != 0) {
+                remark(r->im, may_find_nothing(r, pattern) ? REMARK_LEFT : REMARK_WRITE, at, NULL,
+                       "%.40s %.200s: no such file on this machine; copy the included file from the "
+                       "keepalived node to this machine and repeat the import",
+                       directive_word(d, 0), pattern);
+                return;
+        }
+        size_t top = strcspn(pattern + 1, "/") + 1;
+        /* Warn about an absolute include outside the main file's top-level directory. The main file might be
+         * a copy from another node, whereas the included file is this machine's own. */
+        if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0)
+                remark(r->im, REMARK_OTHER, at, NULL,
+                       "%.40s %.200s was read from this machine; verify that the included files are the same "
+                       "as those on the keepalived node",
+                       directive_word(d, 0), pattern);
+        r->include_depth++;
+        for (size_t i = 0; i < found.gl_pathc && !r->im->failed; i++)
+                read_file(r, arena_text(&r->im->arena, found.gl_pathv[i], strlen(found.gl_pathv[i])));
+        r->include_depth--;
+        globfree(&found);
+}
+
+static void open_block(struct reader *r, struct directive *d, struct place at)
+{
+        if (r->depth >= BLOCK_DEPTH) {
+                refuse(r->im, at, "blocks are nested more than %d levels deep", BLOCK_DEPTH);
+                return;
+        }
+        if (!d) { /* A brace on its own line belongs to the previous line. */
+                d = r->in->last;
+                if (!d || d->block)
+                        d = directive_new(r->im, r->in, at, 0, NULL);
+        }
+        d->block = true;
+        r->in = d;
+        r->depth++;
+}
+
+static void close_block(struct reader *r, struct place at)
+{
+        if (r->in->in) {
+                r->in = r->in->in;
+                r->depth--;
+        } else {
+                remark(r->im, REMARK_LEFT, at, NULL, "unmatched closing brace");
+        }
+}
+
+static struct directive *add_words(struct reader *r, struct place at, size_t count)
+{
+        const char **kept = arena_new(&r->im->arena, count * sizeof(*kept));
+
+        memcpy(kept, r->word, count * sizeof(*kept));
+        struct directive *d = directive_new(r->im, r->in, at, count, kept);
+        d->comment = comment_take(&r->comment);
+        return d;
+}
+
+/* Enlarges the buffers for the words of a line of `size` bytes. */
+static void make_room(struct reader *r, size_t size)
+{
+        if (size + 1 <= r->letters_size)
+                return;
+        r->letters_size = 2 * size + 256;
+        r->letters = memory_grow(r->letters, r->letters_size, 1);
+        r->word = memory_grow(r->word, r->letters_size, sizeof(*r->word));
+}
+
+static void read_words(struct reader *r, const char *line, struct place at, const char *beside)
+{
+        struct directive *d = NULL;
+        const char *next;
+        size_t count = 0;
+        bool quoted;
+
+        make_room(r, strlen(line));
+        while ((next = next_word(r, &line, &quoted)) && !r->im->failed) {
+                if (quoted || (strcmp(next, "{") != 0 && strcmp(next, "}") != 0)) {
+                        r->word[count++] = next;
+                        continue;
+                }
+                if (count)
+                        d = add_words(r, at, count);
+                if (*next == '{')
+                        open_block(r, count ? d : NULL, at);
+                else
+                        close_block(r, at);
+                count = 0;
+        }
+        if (count)
+                d = add_words(r, at, count);
+        if (d)
+                d->beside = beside;
+        if (d && !d->block && strncmp(directive_word(d, 0), "include", 7) == 0) {
+                d->used = true;
+                include(r, d, at);
+        }
+}
+
+/* Evaluates the conditions "@ID ..." and "@^ID ...". Returns the rest of the line if it applies to this node,
+ * or else NULL. */
+static char *for_node(const struct reader *r, char *line)
+{
+        if (line[strspn(line, " \t")] != '@')
+                return line;
+        line += strspn(line, " \t");
+        bool other = line[1] == '^';
+        char *id = line + 1 + other;
+        size_t n = strcspn(id, " \t");
+        bool is_it = strlen(r->id) == n && strncmp(r->id, id, n) == 0;
+        return is_it != other ? id + n : NULL;
+}
+
+static void read_line(struct reader *r, char *line, struct place at)
+{
+        char *comment, *beside = NULL;
+
+        if (!(line = for_node(r, line)))
+                return;
+        comment = find_comment(line);
+        if (*comment) {
+                *comment = '\0';
+                beside = comment + 1;
+                while (isspace((unsigned char)*beside) || *beside == '#' || *beside == '!')
+                        beside++;
+        }
+        if (take_parameter(r, line))
+                return;
+        if (line[strspn(line, " \t\f\v")] == '\0') {
+                if (beside)
+                        comment_keep(&r->comment, beside);
+                else
+                        comment_take(&r->comment); /* A blank line detaches the preceding comments. */
+                return;
+        }
+        if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||
+            strncmp(line + strspn(line, " \t"), "~LST", 4) == 0) {
+                remark(r->im, REMARK_UNSAFE, at, NULL,
+                       "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "
+                       "define are missing; expand those lines by hand and repeat the import");
+                return;
+        }
+        read_words(r, expand(r, line, at), at, beside && *beside ? beside : NULL);
+}
+
+static void read_file(struct reader *r, const char *path)
+{
+        char *text = import_read(r->im, path), *next;
+        struct place at = {path, 0};
+
+        if (text && ++r->files > FILES_MAX) {
+                refuse(r->im, at, "more than %d files are included", FILES_MAX);
+                return;
+        }
+        for (char *line = text; line && *line && !r->im->failed; line = next) {
+                size_t n = strcspn(line, "\n");
+                at.line++;
+                next = line + n + (line[n] == '\n');
+                line[n] = '\0';
+                read_line(r, line, at);
+        }
+        comment_take(&r->comment);
+}
+
+struct directive *keepalived_read(struct import *im, const char *path, const char *id)
+{
+        struct reader r = {.im = im, .id = id, .parameters.arena = &im->arena, .comment.arena = &im->arena};
+        struct directive *root = directive_new(im, NULL, (struct place){path, 0}, 0, NULL);
+
+        r.in = root;
+        make_room(&r, 256);
+        read_file(&r, path);
+        free(r.letters);
+        free(r.word);
+        if (r.in != root && !im->failed)
+                remark(im, REMARK_OTHER, r.in->at, NULL,
+                       "this block has no closing brace; the importer assumes that the block ends at the end "
+                       "of the file");
+        return im->failed ? NULL : root;
+}

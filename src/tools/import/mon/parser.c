@@ -1,0 +1,230 @@
+/* Parses mon.cf into a tree of directives for the mon importer, after expanding m4 macros if the file uses
+ * them. */
+#include "tools/import/mon/mon_internal.h"
+
+#include "base/child/run.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define M4_SECONDS 5
+#define M4_BYTES   (512 << 20)
+#define M4_OUTPUT  (32 << 20) /* Stops endless output; import_take() applies a lower limit. */
+
+static bool wants_m4(const char *path, const char *text)
+{
+        size_t n = strlen(path);
+
+        return (n > 3 && strcmp(path + n - 3, ".m4") == 0) || strncmp(text, "define(", 7) == 0 ||
+               strstr(text, "\ndefine(");
+}
+
+static void limit_m4(void)
+{
+        struct rlimit time = {M4_SECONDS, M4_SECONDS}, memory = {M4_BYTES, M4_BYTES};
+
+        setrlimit(RLIMIT_CPU, &time);
+        setrlimit(RLIMIT_AS, &memory);
+}
+
+static bool store_output(void *user, const char *bytes, size_t n)
+{
+        const int *fd = user;
+
+        return write(*fd, bytes, n) == (ssize_t)n && lseek(*fd, 0, SEEK_CUR) <= M4_OUTPUT;
+}
+
+/* Expands the file with m4. The macros that run programs or write files are disabled, and CPU time and memory
+ * are limited. The output has "#line" markers that give the original line numbers. */
+static char *run_m4(struct import *im, const char *path)
+{
+        struct place at = {path, 0};
+        char *argv[] = {"m4",        "-s",         "-Usyscmd", "-Uesyscmd",  "-Ubuiltin", "-Udebugfile",
+                        "-Umkstemp", "-Umaketemp", "--",       (char *)path, NULL};
+        int output = memfd_create("m4", MFD_CLOEXEC);
+        struct child_run run = {.argv = argv,
+                                .search_path = true,
+                                .env = environ,
+                                .limit = SPAN_FOREVER,
+                                .foreground = true,
+                                .prepare = limit_m4,
+                                .on_output = store_output,
+                                .user = &output};
+
+        if (output == -1)
+                abort();
+        int error = child_run(&run);
+        lseek(output, 0, SEEK_SET);
+        char *text = error ? NULL : import_take(im, output, path);
+        close(output);
+        if (error || run.status == W_EXITCODE(127, 0))
+                refuse(im, at, "the file uses m4 macros, but m4 could not be run; install the package m4");
+        else if (run.status != 0)
+                refuse(im, at,
+                       "m4 failed on this file, or exceeded its time or memory limit; expand the "
+                       "macros with m4 yourself, and import the result");
+        if (!im->failed && text && strstr(text, "syscmd("))
+                remark(im, REMARK_WRITE, at, NULL,
+                       "the file runs a program with the m4 macro syscmd or esyscmd, which the importer does not do; "
+                       "if you trust the file, expand the macros with m4 yourself, and import the result");
+        return im->failed ? NULL : text;
+}
+
+static bool is_in(const char *word, const char *const *words)
+{
+        while (*words && strcmp(*words, word) != 0)
+                words++;
+        return *words;
+}
+
+/* Returns the block to which a line with this keyword belongs. */
+static struct directive *block_for(struct directive *at, const char *keyword)
+{
+        static const char *const outer[] = {"watch", "hostgroup", "view", "alias", NULL};
+        static const char *const of_period[] = {
+                "alert",       "upalert",           "startupalert",   "ackalert",  "disablealert",
+                "alertevery",  "alertafter",        "upalertafter",   "numalerts", "no_comp_alerts",
+                "comp_alerts", "alerts_dont_count", "alertexitrange", NULL};
+        const char *stop = is_in(keyword, outer)             ? NULL
+                           : strcmp(keyword, "service") == 0 ? "watch"
+                           : is_in(keyword, of_period)       ? "period"
+                                                             : "service";
+
+        while (at->in && (!stop || strcmp(directive_word(at, 0), stop) != 0)) {
+                if (stop && strcmp(stop, "service") == 0 && strcmp(directive_word(at, 0), "watch") == 0)
+                        break; /* The line is a variable of the watch. */
+                if (stop && strcmp(stop, "period") == 0 && strcmp(directive_word(at, 0), "service") == 0)
+                        break;
+                at = at->in;
+        }
+        return at;
+}
+
+struct parse {
+        struct import *im;
+        struct directive *root, *at;
+        struct directive *hosts; /* the open hostgroup, which continues until a blank line */
+        struct growing comment;
+};
+
+/* Returns the next argument of a command and advances `*at`, or returns NULL at the end. Quotes are handled
+ * as in Perl's quotewords(), which mon uses. The string is modified in place. */
+static char *next_argument(char **at)
+{
+        char *from = *at + strspn(*at, " \t"), *word = from, *to = from, quote = 0;
+
+        if (!*from)
+                return NULL;
+        for (; *from && (quote || !strchr(" \t", *from)); from++)
+                if (*from == '\\' && from[1]) {
+                        if (quote == '\'')
+                                *to++ = '\\';
+                        *to++ = *++from;
+                } else if (quote ? *from == quote : *from == '"' || *from == '\'') {
+                        quote = quote ? 0 : *from;
+                } else {
+                        *to++ = *from;
+                }
+        *at = from + (*from != '\0');
+        *to = '\0';
+        return word;
+}
+
+static struct directive *split(struct import *im, struct directive *in, char *line, struct place at)
+{
+        static const char *const commands[] = {"monitor", "alert", "upalert", "ackalert", NULL};
+        const char **word = arena_new(&im->arena, (strlen(line) / 2 + 2) * sizeof(*word));
+        size_t count = 0;
+        char *rest = NULL;
+
+        for (char *w = strtok_r(line, " \t", &rest); w;
+             w = is_in(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
+                word[count++] = w;
+        return directive_new(im, in, at, count, word);
+}
+
+static void take_line(struct parse *p, char *line, struct place at)
+{
+        static const char *const records[] = {"watch",   "hostgroup", "view", "alias",
+                                              "service", "period",    NULL};
+        char *equals = strchr(line, '=');
+        size_t n = strcspn(line, " \t=");
+        const char *keyword = arena_text(&p->im->arena, line, n);
+
+        if (p->hosts && !is_in(keyword, records)) {
+                split(p->im, p->hosts, line, at)->used = true;
+                return;
+        }
+        p->hosts = NULL;
+        if (equals && line + n + strspn(line + n, " \t") == equals && islower((unsigned char)line[0])) {
+                *equals = ' ';
+                split(p->im, p->root, line, at);
+                return;
+        }
+        struct directive *d = split(p->im, block_for(p->at, keyword), line, at);
+        d->comment = comment_take(&p->comment);
+        if (is_in(keyword, records))
+                p->at = d;
+        if (strcmp(keyword, "hostgroup") == 0 || strcmp(keyword, "view") == 0 ||
+            strcmp(keyword, "alias") == 0) {
+                p->hosts = d;
+                p->at = p->root;
+        }
+}
+
+/* Handles an m4 marker such as `#line 7 "file"`, which means that the next line is line 7. Returns false for
+ * any other line. */
+static bool take_place(const char *line, struct place *at)
+{
+        int number;
+
+        if (sscanf(line, "#line %d", &number) != 1)
+                return false;
+        at->line = number - 1;
+        return true;
+}
+
+struct directive *mon_read(struct import *im, const char *path)
+{
+        struct parse p = {.im = im, .root = directive_new(im, NULL, (struct place){path, 0}, 0, NULL)};
+        char *text = import_read(im, path);
+        struct place at = {path, 0}, begun = at;
+        struct growing joined = {.arena = &im->arena};
+
+        p.at = p.root;
+        p.comment.arena = &im->arena;
+        if (text && strcmp(path, "-") != 0 && wants_m4(path, text))
+                text = run_m4(im, path);
+        for (char *line; text && (line = strsep(&text, "\n"));) {
+                if (take_place(line, &at))
+                        continue;
+                at.line++;
+                line += strspn(line, " \t");
+                size_t n = strlen(line);
+                while (n && isspace((unsigned char)line[n - 1]))
+                        line[--n] = '\0';
+                if (line[0] == '#') {
+                        comment_keep(&p.comment, line + strspn(line, "#"));
+                        continue;
+                }
+                if (n == 0 && !joined.length) {
+                        p.hosts = NULL;
+                        comment_take(&p.comment); /* A blank line detaches the preceding comments. */
+                        continue;
+                }
+                if (!joined.length)
+                        begun = at;
+                bool goes_on = n && line[n - 1] == '\\';
+                grow_text(&joined, "%.*s", (int)(n - goes_on), line);
+                if (goes_on && text)
+                        continue;
+                take_line(&p, arena_text(&im->arena, joined.text, joined.length), begun);
+                joined.length = 0;
+        }
+        return im->failed ? NULL : p.root;
+}

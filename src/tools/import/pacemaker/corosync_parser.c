@@ -1,0 +1,79 @@
+/* Reads the nodes' addresses from corosync.conf for the Pacemaker importer, because a CIB contains only their
+ * names. */
+#include "tools/import/pacemaker/pacemaker_internal.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+static char *cut_blanks(char *text)
+{
+        size_t n;
+
+        text += strspn(text, " \t");
+        for (n = strlen(text); n && isspace((unsigned char)text[n - 1]); n--)
+                ;
+        text[n] = '\0';
+        return text;
+}
+
+/* Stores a link address, given as an IP address or as a name that this machine can resolve. Loopback
+ * addresses, as in Debian's default file, are ignored. */
+static void take_address(struct import *im, struct corosync_node *node, unsigned link, const char *value)
+{
+        const struct ip *known = machine_find(im, value);
+        struct ip ip;
+        char text[IP_TEXT];
+
+        if (link >= LINKS_MAX || (ip_parse(value, &ip) != 0 && !known))
+                return;
+        ip = known ? *known : ip;
+        if (!ip_is_loopback(&ip))
+                node->address[link] = arena_format(&im->arena, "%s", ip_format(&ip, text));
+}
+
+static void take_setting(struct import *im, struct corosync_node *node, const char *key, const char *value)
+{
+        unsigned link;
+
+        value = arena_text(&im->arena, value, strlen(value));
+        if (strcmp(key, "name") == 0)
+                node->name = value;
+        else if (strcmp(key, "nodeid") == 0)
+                node->id = value;
+        else if (sscanf(key, "ring%u_addr", &link) == 1)
+                take_address(im, node, link, value);
+}
+
+struct corosync_node *pcm_read_corosync(struct import *im, const char *path, struct place *ret_device)
+{
+        struct corosync_node *first = NULL, **end = &first, *open = NULL;
+        char *text = import_read(im, path);
+        int line_number = 0;
+
+        for (char *line; text && (line = strsep(&text, "\n"));) {
+                char *colon, *brace;
+                line_number++;
+                line = cut_blanks(line);
+                if (line[0] == '#')
+                        continue;
+                if ((brace = strchr(line, '{'))) {
+                        *brace = '\0';
+                        open = NULL;
+                        if (strcmp(cut_blanks(line), "device") == 0)
+                                *ret_device = (struct place){path, line_number};
+                        if (strcmp(cut_blanks(line), "node") == 0) {
+                                open = arena_new(&im->arena, sizeof(*open));
+                                open->at = (struct place){path, line_number};
+                                *end = open;
+                                end = &open->next;
+                        }
+                } else if (line[0] == '}') {
+                        open = NULL;
+                } else if (open && (colon = strchr(line, ':'))) {
+                        *colon = '\0';
+                        take_setting(im, open, cut_blanks(line), cut_blanks(colon + 1));
+                }
+        }
+        return first;
+}

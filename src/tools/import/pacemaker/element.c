@@ -1,0 +1,182 @@
+/* Accessors for the elements of a Pacemaker CIB, and parsers for the syntax of their values. Used by all
+ * files of the Pacemaker importer. */
+#include "tools/import/pacemaker/pacemaker_internal.h"
+
+#include "base/text.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+const char *element_get(const struct directive *e, const char *name)
+{
+        for (size_t w = 1; e && w + 1 < e->count; w += 2)
+                if (strcmp(e->word[w], name) == 0)
+                        return e->word[w + 1];
+        return "";
+}
+
+struct directive *element_next(const struct directive *root, struct directive *e)
+{
+        if (e->first && strcmp(directive_word(e, 0), "status") != 0)
+                return e->first;
+        while (e != root && !e->next)
+                e = e->in;
+        return e == root ? NULL : e->next;
+}
+
+/* A resource can have several attribute sets that define the name. The set with the highest score takes
+ * precedence. Among sets with equal scores, the first one does. */
+const char *element_value(struct directive *resource, const char *in, const char *name)
+{
+        const char *value = NULL;
+        double best = 0;
+
+        for (struct directive *set = directive_use(resource, in); set; set = directive_next(set, in)) {
+                double score = pcm_score(element_get(set, "score"));
+                for (struct directive *pair = set->first; pair && (!value || score > best); pair = pair->next)
+                        if (strcmp(element_get(pair, "name"), name) == 0) {
+                                value = element_get(pair, "value");
+                                best = score;
+                        }
+        }
+        return value;
+}
+
+bool element_has_rule(const struct directive *set)
+{
+        for (const struct directive *e = set->first; e; e = e->next)
+                if (element_is(e, "rule"))
+                        return true;
+        return false;
+}
+
+const char *element_parameter(struct directive *resource, const char *name)
+{
+        return element_value(resource, "instance_attributes", name);
+}
+
+bool element_is(const struct directive *e, const char *name)
+{
+        return strcmp(directive_word(e, 0), name) == 0;
+}
+
+bool element_is_set(const struct directive *e)
+{
+        return element_is(e, "group") || element_is(e, "clone") || element_is(e, "master") ||
+               element_is(e, "bundle");
+}
+
+static bool has(const struct directive *e, const char *attribute, const char *value)
+{
+        return strcmp(element_get(e, attribute), value) == 0;
+}
+
+bool element_is_stonith(const struct directive *e)
+{
+        return element_is(e, "primitive") && has(e, "class", "stonith");
+}
+
+bool element_is_remote(const struct directive *e)
+{
+        return has(e, "provider", "pacemaker") && has(e, "type", "remote");
+}
+
+bool element_is_drbd(const struct directive *e)
+{
+        return has(e, "type", "drbd") && (has(e, "provider", "linbit") || has(e, "provider", "heartbeat"));
+}
+
+/* Returns whether `value` is in the NULL-terminated list `words`, ignoring case. */
+static bool is_one_of(const char *value, const char *const *words)
+{
+        while (value && *words && strcasecmp(value, *words) != 0)
+                words++;
+        return value && *words;
+}
+
+bool pcm_is_true(const char *value)
+{
+        return is_one_of(value, (const char *const[]){"true", "on", "yes", "y", "1", NULL});
+}
+
+bool pcm_is_false(const char *value)
+{
+        return is_one_of(value, (const char *const[]){"false", "off", "no", "n", "0", NULL});
+}
+
+bool pcm_role_is_promoted(const char *role)
+{
+        return is_one_of(role, (const char *const[]){"Master", "Promoted", NULL});
+}
+
+bool pcm_role_is_unpromoted(const char *role)
+{
+        return is_one_of(role, (const char *const[]){"Slave", "Unpromoted", NULL});
+}
+
+bool pcm_action_stops(const char *action)
+{
+        return is_one_of(action, (const char *const[]){"stop", "demote", NULL});
+}
+
+bool pcm_is_legacy_meta(const char *name)
+{
+        return is_one_of(name, (const char *const[]){"target-role", "target_role", "is-managed", "is_managed",
+                                                     "allow-migrate", "allow_migrate", "resource_stickiness",
+                                                     "resource-stickiness", NULL});
+}
+
+double pcm_score(const char *text)
+{
+        bool less = text[0] == '-';
+        const char *word = text + (less || text[0] == '+');
+
+        if (strncasecmp(word, "inf", 3) == 0 || strcasecmp(word, "mandatory") == 0 ||
+            atoll(word) >= PCM_INFINITY)
+                return less ? -INFINITY : INFINITY;
+        return atoi(text);
+}
+
+/* Converts an ISO 8601 duration without years and months, such as P1DT2H3M4S. `text` begins after the P. */
+static const char *iso_time(struct import *im, const char *text)
+{
+        long long seconds = 0;
+        bool clock = false;
+
+        while (*text) {
+                char *unit;
+                clock |= *text == 'T';
+                long long n = strtoll(text + (*text == 'T'), &unit, 10);
+                int factor = *unit == 'W'            ? 604800
+                             : *unit == 'D'          ? 86400
+                             : *unit == 'H'          ? 3600
+                             : *unit == 'M' && clock ? 60
+                                                     : *unit == 'S';
+                if (!factor || n < 0 || n > INT32_MAX || seconds > INT32_MAX)
+                        return NULL;
+                seconds += n * factor;
+                text = unit + 1;
+        }
+        return seconds ? arena_format(&im->arena, "%llds", seconds) : NULL;
+}
+
+/* A number without a unit means seconds. */
+const char *pcm_time(struct import *im, const char *text)
+{
+        if (!text)
+                return NULL;
+        if (text[0] == 'P')
+                return iso_time(im, text + 1);
+        size_t n = strspn(text, "0123456789");
+        const char *unit = text + n + strspn(text + n, " ");
+        if (strspn(text, "0") == n)
+                return NULL;
+        unit = strncasecmp(unit, "ms", 2) == 0        ? "ms"
+               : strncasecmp(unit, "us", 2) == 0      ? "us"
+               : tolower((unsigned char)*unit) == 'm' ? "m"
+               : tolower((unsigned char)*unit) == 'h' ? "h"
+                                                      : "s";
+        return arena_format(&im->arena, "%.*s%s", (int)n, text, unit);
+}

@@ -1,0 +1,297 @@
+/* Imports Pacemaker's cluster properties, node attributes and meta attributes. Each option is translated,
+ * ignored because it has no meaning for haven, or reported. */
+#include "tools/import/pacemaker/pacemaker_internal.h"
+
+#include "config/output/secret.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RESTARTS_MAX 100
+
+static const char *find_in(const struct directive *set, const char *name)
+{
+        for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
+                if (element_is(pair, "nvpair") && strcmp(element_get(pair, "name"), name) == 0 &&
+                    !element_has_rule(pair->in))
+                        return element_get(pair, "value");
+        return NULL;
+}
+
+/* Looks up a cluster-wide option, with caching. In a CIB, the first set takes precedence; in a script of crm
+ * commands, the last command does. */
+static const char *find_global(const struct pcm *p, const char *set, const char *name)
+{
+        const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = NULL;
+        const char **known = names_find(p->options, key);
+
+        if (known)
+                return *known;
+        for (struct directive *e = p->root; e; e = element_next(p->root, e))
+                if (element_is(e, set) && find_in(e, name) && (!value || e->in == p->root))
+                        value = find_in(e, name);
+        known = arena_new(&p->im->arena, sizeof(*known));
+        *known = value;
+        names_put(p->options, key, (void *)known);
+        return value;
+}
+
+const char *pcm_property(const struct pcm *p, const char *name)
+{
+        return find_global(p, "cluster_property_set", name);
+}
+
+const char *pcm_fencing_property(const struct pcm *p, const char *name)
+{
+        const char *value = pcm_property(p, arena_format(&p->im->arena, "fencing-%s", name));
+
+        return value ? value : pcm_property(p, arena_format(&p->im->arena, "stonith-%s", name));
+}
+
+const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char *name)
+{
+        for (; m; m = m->parent) {
+                const char *value = element_value(m->e, "meta_attributes", name);
+                if (value)
+                        return value;
+        }
+        return find_global(p, "rsc_defaults", name);
+}
+
+const char *pcm_operation_default(const struct pcm *p, const char *name)
+{
+        return find_global(p, "op_defaults", name);
+}
+
+static double score_option(const struct pcm *p, const struct pcm_member *m, const char *name)
+{
+        const char *value = pcm_meta(p, m, name);
+
+        return pcm_score(value ? value : "0");
+}
+
+/* Reads the unit's stickiness, priority and clone options. The stickiness of a group is the sum over its
+ * members. */
+void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
+{
+        const struct pcm_member top = {.e = u->e};
+        const char *fallback = pcm_property(p, "default-resource-stickiness"),
+                   *copies = pcm_meta(p, &top, "clone-max");
+
+        for (const struct pcm_member *m = u->member; m; m = m->next) {
+                const char *value = pcm_meta(p, m, "resource-stickiness");
+                u->stickiness += fmax(-PCM_INFINITY, pcm_score(value ? value : fallback ? fallback : "0"));
+        }
+        u->priority = score_option(p, &top, "priority");
+        u->copies =
+                copies && atoi(copies) >= 0 && atoi(copies) < p->node_count ? atoi(copies) : p->node_count;
+        u->promoted = element_is(u->e, "master") ||
+                      (element_is(u->e, "clone") &&
+                       pcm_is_true(element_value(u->e, "meta_attributes", "promotable")));
+        u->everywhere = element_is(u->e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
+}
+
+/* Sets the group's `failback`, `restart` and `forgive` settings. The lowest migration-threshold of all
+ * members is used, because the failure of any member moves the whole group. */
+void pcm_draft_options(struct pcm *p, struct pcm_unit *u)
+{
+        const char *forgive = NULL;
+        double threshold = 0;
+
+        if (u->stays)
+                item_set(p->im, u->item, "failback", "manual");
+        for (const struct pcm_member *m = u->member; m; m = m->next) {
+                const char *value = pcm_meta(p, m, "migration-threshold");
+                double own = value ? pcm_score(value) : 0;
+                if (own > 0 && (threshold == 0 || own < threshold))
+                        threshold = own;
+                forgive = forgive ? forgive : pcm_time(p->im, pcm_meta(p, m, "failure-timeout"));
+        }
+        if (threshold > 0)
+                item_set(p->im, u->item, "restart", "%d in 1h",
+                         threshold > RESTARTS_MAX ? RESTARTS_MAX : (int)threshold - 1);
+        if (forgive)
+                item_set(p->im, u->item, "forgive", "%s", forgive);
+}
+
+static bool is_listed(const char *name, const char *list)
+{
+        size_t n = strlen(name);
+
+        for (const char *word = list; *word; word += strcspn(word, " "), word += *word == ' ')
+                if (strncmp(word, name, n) == 0 && (word[n] == ' ' || !word[n]))
+                        return true;
+        return false;
+}
+
+/* Each of the *_advice() functions below returns the text for the report about one option. The result is NULL
+ * if the option needs no remark, because it is translated or has no effect. */
+
+static const char *property_advice(const struct pcm *p, const char *name, const char *value)
+{
+        if (is_listed(
+                    name,
+                    "stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout fencing-timeout "
+                    "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster placement-strategy have-watchdog default-resource-stickiness "
+                    "dc-version cluster-infrastructure cluster-name last-lrm-refresh expected-quorum-votes start-failure-is-fatal "
+                    "cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
+                    "cluster-delay batch-limit dc-deadtime stop-all-resources maintenance-mode is-managed-default"))
+                return NULL;
+        if (strcmp(name, "no-quorum-policy") == 0)
+                return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
+                               ? NULL
+                               : "haven always stops the groups on nodes that have lost quorum";
+        if (strcmp(name, "node-health-strategy") == 0)
+                return strcmp(value, "none") == 0
+                               ? NULL
+                               : "haven ignores Pacemaker's health attributes; to move groups away from an unhealthy "
+                                 "node, add a 'check' section to its node section";
+        if (strcmp(name, "default-action-timeout") == 0)
+                return "set 'start-timeout' and 'stop-timeout' in each resource instead";
+        if (is_listed(name, "migration-threshold failure-timeout"))
+                return "haven has no cluster-wide setting for this; in each group, set 'restart' "
+                       "(local restarts before a failover) and 'forgive' (time until a failure is "
+                       "cleared) instead";
+        return "haven has no equivalent";
+}
+
+static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, const char *name,
+                                const char *value)
+{
+        const struct item *nodes = u && u->item ? item_find(u->item, "nodes") : NULL;
+        int count = 0;
+
+        if (is_listed(name, "master-max promoted-max master-node-max promoted-node-max"))
+                return atoi(value) == 1 ? NULL
+                                        : "haven promotes exactly one instance of a promotable resource";
+        if (strcmp(name, "clone-node-max") == 0)
+                return atoi(value) == 1 ? NULL
+                                        : "haven runs exactly one instance of a cloned resource on each node";
+        if (strcmp(name, "clone-min") == 0)
+                return atoi(value) <= 1 ? NULL : "haven starts dependent groups as soon as one instance runs";
+        if (strcmp(name, "globally-unique") == 0)
+                return pcm_is_true(value) ? "haven does not support unique clones; all instances of a cloned "
+                                            "resource are identical"
+                                          : NULL;
+        for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
+                count++;
+        if (atoi(value) == 0 || atoi(value) >= (nodes ? count : p->node_count) ||
+            (nodes && item_find(u->item, "instances")) ||
+            (u && !u->everywhere && !u->promoted && atoi(value) == 1))
+                return NULL;
+        return "haven cannot limit the instances of a promotable clone, or of a clone with which other resources are colocated, "
+               "and runs one on every node of the group; to run fewer instances, remove nodes from "
+               "the group's 'nodes' setting";
+}
+
+static const char *meta_advice(const struct pcm *p, const struct directive *resource, const char *name,
+                               const char *value)
+{
+        const struct pcm_unit *u = names_find(&p->units, element_get(resource, "id"));
+        bool device = element_is_stonith(resource) ||
+                      (u && !u->item && u->member && element_is_stonith(u->member->e));
+
+        if (is_listed(
+                    name,
+                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate"))
+                return NULL;
+        if (device && is_listed(name, "target-role provides clone-max"))
+                return NULL;
+        if (is_listed(
+                    name,
+                    "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique"))
+                return clone_advice(p, u, name, value);
+        if (strcmp(name, "target-role") == 0)
+                return pcm_role_is_unpromoted(value)
+                               ? "haven always promotes one instance of a promotable resource"
+                               : NULL;
+        if (strcmp(name, "allow_migrate") == 0)
+                return pcm_is_true(value)
+                               ? "this spelling is obsolete; for live migration, rename the option to allow-migrate and repeat the import"
+                               : NULL;
+        if (strcmp(name, "requires") == 0)
+                return strcmp(value, "unfencing") == 0
+                               ? "in haven, a group waits for unfencing only if the group has 'exclusive = data' and a fence section has 'unfence = yes'"
+                               : "in haven, the failover of a group waits for fencing only if the group has "
+                                 "'exclusive = data'";
+        if (strcmp(name, "container") == 0)
+                return "haven runs the resource on the node of its container, but does not restart the container when the resource fails";
+        if (strcmp(name, "collocated") == 0 && !pcm_is_false(value))
+                return NULL;
+        return "haven has no equivalent; if you rely on this option, look for an alternative in haven-groups(5)";
+}
+
+/* Returns the text for the report about a node attribute, or NULL. Attributes that were imported get no
+ * remark, and neither do the promotion scores ("master-...") that agents store for themselves. */
+static const char *node_advice(const struct pcm *p, const char *name, const char *value)
+{
+        if (strcmp(name, "maintenance") == 0)
+                return pcm_is_true(value)
+                               ? "maintenance of a node is not a setting in haven; run 'haven maintenance node NODE on' instead"
+                               : NULL;
+        if (strcmp(name, "standby") == 0 || names_find(&p->attributes, name) ||
+            strncmp(name, "master-", 7) == 0)
+                return NULL;
+        return "this node attribute was not copied, which matters only if a resource agent reads it; "
+               "location rules that test the attribute were converted into the groups' 'nodes' settings";
+}
+
+static void report_pair(struct pcm *p, const struct directive *pair)
+{
+        const char *name = element_get(pair, "name"), *value = element_get(pair, "value"), *advice = NULL,
+                   *of = "";
+        const struct directive *set = pair->in, *owner = set;
+
+        while (owner->in && !element_is(owner, "cluster_property_set") &&
+               !element_is(owner, "rsc_defaults") && !element_is(owner, "op_defaults") &&
+               !element_is(owner, "node") && !element_is(owner, "op") && !element_is(owner, "primitive") &&
+               !element_is_set(owner))
+                owner = owner->in;
+        if (!owner->in || !*name || element_is(owner, "op"))
+                return;
+        if (element_has_rule(set) && !*element_get(owner, "uname") && !element_is(owner, "primitive") &&
+            !element_is_set(owner)) {
+                advice =
+                        "this default depends on a Pacemaker rule, which the importer does not evaluate; if you need "
+                        "the value, set its equivalent in the new configuration by hand";
+        } else if (element_is(owner, "op_defaults")) {
+                advice = is_listed(name, "timeout on-fail record-pending")
+                                 ? NULL
+                                 : "haven has no equivalent of this operation default";
+        } else if (element_is(owner, "cluster_property_set")) {
+                advice = property_advice(p, name, value);
+        } else if (element_is(owner, "rsc_defaults")) {
+                advice = meta_advice(p, owner, name, value);
+        } else if (element_is(owner, "node")) {
+                of = arena_format(&p->im->arena, " of node %.100s", element_get(owner, "uname"));
+                if (element_is(set, "instance_attributes"))
+                        advice = node_advice(p, name, value);
+        } else {
+                of = arena_format(&p->im->arena, " of resource %.100s", element_get(owner, "id"));
+                if (element_is(set, "utilization"))
+                        pcm_report_utilization(p, pair, element_get(owner, "id"));
+                else if (element_is(set, "meta_attributes"))
+                        advice = meta_advice(p, owner, name, value);
+                else if (pcm_is_legacy_meta(name))
+                        remark(p->im, REMARK_LEFT, pair->at, NULL,
+                               "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
+                               "attributes; if an older release applies it, move it there and repeat the import",
+                               name, of);
+                else if (element_is_set(owner)) /* Omit the value, which might be a secret. */
+                        remark(p->im, REMARK_LEFT, pair->at, NULL,
+                               "parameter %.60s%s: in haven, the resources of a group or clone do not "
+                               "inherit parameters; set the parameter in each resource",
+                               name, of);
+        }
+        if (advice)
+                remark(p->im, REMARK_LEFT, pair->at, NULL, "%.60s = %.60s%s: %s", name,
+                       secret_is_named(name) ? SECRET_SIGN : value, of, advice);
+}
+
+void pcm_report_options(struct pcm *p)
+{
+        for (struct directive *e = p->root; e; e = element_next(p->root, e))
+                if (element_is(e, "nvpair"))
+                        report_pair(p, e);
+}

@@ -1,0 +1,128 @@
+/* Parses a Pacemaker CIB in XML into a tree of elements for the Pacemaker importer, using expat. */
+#include "tools/import/pacemaker/pacemaker_internal.h"
+
+#include <string.h>
+
+#ifdef HAVE_EXPAT
+#include "base/compat/expat_compat.h"
+
+#include <dlfcn.h>
+
+#define DEPTH_MAX 64
+
+/* The functions of libexpat. Only an XML import needs the library, so it is loaded on demand. */
+struct expat {
+        __typeof__(XML_ParserCreate) *create;
+        __typeof__(XML_ParserFree) *free;
+        __typeof__(XML_SetUserData) *set_user;
+        __typeof__(XML_SetElementHandler) *set_element;
+        __typeof__(XML_SetStartDoctypeDeclHandler) *set_doctype;
+        __typeof__(XML_Parse) *parse;
+        __typeof__(XML_StopParser) *stop;
+        __typeof__(XML_GetErrorCode) *code;
+        __typeof__(XML_ErrorString) *string;
+        __typeof__(EXPAT_LINE_NUMBER) *line;
+};
+
+struct xml {
+        const struct expat *expat;
+        XML_Parser parser;
+        struct import *im;
+        const char *path, *why; /* `why` is set if a handler rejects the file */
+        struct directive *in;
+        int depth;
+};
+
+static bool load(struct expat *e)
+{
+        void *library = dlopen("libexpat.so.1", RTLD_NOW | RTLD_LOCAL);
+        const struct {
+                const char *name;
+                void **to;
+        } wanted[] = {
+                {"XML_ParserCreate", (void **)&e->create},
+                {"XML_ParserFree", (void **)&e->free},
+                {"XML_SetUserData", (void **)&e->set_user},
+                {"XML_SetElementHandler", (void **)&e->set_element},
+                {"XML_SetStartDoctypeDeclHandler", (void **)&e->set_doctype},
+                {"XML_Parse", (void **)&e->parse},
+                {"XML_StopParser", (void **)&e->stop},
+                {"XML_GetErrorCode", (void **)&e->code},
+                {"XML_ErrorString", (void **)&e->string},
+                {EXPAT_LINE_NUMBER_NAME, (void **)&e->line},
+        };
+
+        for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
+                if (!library || !(*wanted[i].to = dlsym(library, wanted[i].name)))
+                        return false;
+        return true;
+}
+
+static void on_begin(void *user, const char *name, const char **attributes)
+{
+        struct xml *x = user;
+        struct arena *a = &x->im->arena;
+        size_t count = 0;
+
+        if (++x->depth > DEPTH_MAX) {
+                x->why = "XML elements are nested too deeply";
+                x->expat->stop(x->parser, XML_FALSE);
+                return;
+        }
+        while (attributes[count])
+                count++;
+        const char **word = arena_new(a, (count + 1) * sizeof(*word));
+        word[0] = arena_text(a, name, strlen(name));
+        for (size_t i = 0; i < count; i++)
+                word[i + 1] = arena_text(a, attributes[i], strlen(attributes[i]));
+        x->in = directive_new(x->im, x->in, (struct place){x->path, (int)x->expat->line(x->parser)},
+                              count + 1, word);
+}
+
+static void on_end(void *user, const char *name)
+{
+        struct xml *x = user;
+
+        x->depth--;
+        x->in = x->in->in;
+}
+
+/* Rejects a DOCTYPE. It could define entities that expand without limit, and no CIB has one. */
+static void on_doctype(void *user, const char *name, const char *system, const char *public, int has_subset)
+{
+        struct xml *x = user;
+
+        x->why = "the file has a DOCTYPE declaration, which is not allowed in a Pacemaker CIB; import the "
+                 "output of 'cibadmin -Q' instead";
+        x->expat->stop(x->parser, XML_FALSE);
+}
+
+bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root)
+{
+        struct expat expat;
+        struct xml x = {.expat = &expat, .im = im, .path = path, .in = root};
+
+        if (!load(&expat)) {
+                refuse(im, (struct place){path, 0},
+                       "cannot read XML: libexpat.so.1 is not available; install the package libexpat1, or import the output of 'crm configure show'");
+                return false;
+        }
+        x.parser = expat.create("UTF-8");
+        expat.set_user(x.parser, &x);
+        expat.set_element(x.parser, on_begin, on_end);
+        expat.set_doctype(x.parser, on_doctype);
+        bool good = expat.parse(x.parser, text, (int)strlen(text), 1) == XML_STATUS_OK;
+        if (!good)
+                refuse(im, (struct place){path, (int)expat.line(x.parser)}, "%s",
+                       x.why ? x.why : expat.string(expat.code(x.parser)));
+        expat.free(x.parser);
+        return good;
+}
+#else
+bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root)
+{
+        refuse(im, (struct place){path, 0},
+               "cannot read XML: haven was built without expat; import the output of 'crm configure show' instead");
+        return false;
+}
+#endif

@@ -1,0 +1,178 @@
+/* Parses the users file of haven-web, and verifies passwords in child processes. */
+#include "tools/web/auth/accounts.h"
+
+#include "base/encoding.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "tools/web/auth/accounts_format.h"
+
+#include <crypt.h>
+#include <errno.h>
+#include <signal.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define PEOPLE_MAX 256
+#define TRIED_MAX  4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
+/* seconds to delay the answer to a wrong password; the attempt counts against TRIED_MAX meanwhile, which
+ * slows down guessing */
+#define WRONG_S 1
+
+struct person {
+        char name[PERSON_NAME];
+        char hash[200];
+        bool read_only;
+};
+
+static struct person people[PEOPLE_MAX];
+static int people_count;
+static int tried;
+
+static struct person *find(const char *name)
+{
+        for (int i = 0; i < people_count; i++)
+                if (strcmp(people[i].name, name) == 0)
+                        return &people[i];
+        return NULL;
+}
+
+static void take_line(char *line)
+{
+        char *hash = strchr(line, ':');
+
+        line[strcspn(line, "\r")] = '\0';
+        if (!hash || line[0] == '#' || hash == line || hash - line >= PERSON_NAME)
+                return;
+        *hash++ = '\0';
+        char *role = strchr(hash, ':');
+        if (role)
+                *role++ = '\0';
+        if (!text_is_clean(line) || strlen(hash) >= sizeof(people[0].hash))
+                return;
+        struct person *p = find(line);
+        if (!p && people_count < PEOPLE_MAX)
+                p = &people[people_count++];
+        if (!p)
+                return;
+        text_copy(p->name, sizeof(p->name), line);
+        text_copy(p->hash, sizeof(p->hash), hash);
+        p->read_only = role != NULL;
+        if (role && strcmp(role, ACCOUNT_READ_ONLY) != 0)
+                log_warning(
+                        "web: user %s has an unknown role in the password file and is read-only; end the line with the hash or with ':" ACCOUNT_READ_ONLY
+                        "'",
+                        p->name);
+}
+
+int people_take(const char *text)
+{
+        char *copy = strdup(text + encoding_mark_size(text)), *rest = copy;
+
+        if (!copy)
+                return people_count;
+        people_count = 0;
+        memset(people, 0, sizeof(people));
+        for (char *line; (line = strsep(&rest, "\n"));)
+                take_line(line);
+        free(copy);
+        return people_count;
+}
+
+unsigned long long people_mark(const char *name)
+{
+        const struct person *p = find(name);
+        unsigned long long mark = 14695981039346656037ULL;
+
+        if (!p)
+                return 0;
+        for (const char *c = p->hash; *c; c++)
+                mark = (mark ^ (unsigned char)*c) * 1099511628211ULL;
+        return mark ? mark : 1;
+}
+
+bool people_is_read_only(const char *name)
+{
+        const struct person *p = find(name);
+
+        return !p || p->read_only;
+}
+
+const char *people_find_token(const char *token)
+{
+        char hash[ACCOUNT_TOKEN_HASH];
+
+        account_hash_token(token, hash);
+        for (int i = 0; i < people_count; i++)
+                if (sodium_memcmp(people[i].hash, hash, sizeof(hash)) == 0)
+                        return people[i].name;
+        return NULL;
+}
+
+static bool is_right(const char *hash, const char *password)
+{
+        if (strncmp(hash, "$argon2", 7) == 0)
+                return crypto_pwhash_str_verify(hash, password, strlen(password)) == 0;
+        const char *again = crypt(password, hash);
+        return again && again[0] != '*' && strlen(again) == strlen(hash) &&
+               sodium_memcmp(again, hash, strlen(hash)) == 0;
+}
+
+/* Returns the password hash of an account. If there is no such account or it has only an API token, returns a
+ * hash that matches no password. In that case a dummy hash is computed first, so that the response time does
+ * not reveal which accounts exist. */
+static const char *hash_of(const char *name, char made[static crypto_pwhash_STRBYTES])
+{
+        const struct person *p = find(name);
+
+        if (p && strncmp(p->hash, ACCOUNT_TOKEN_SCHEME, strlen(ACCOUNT_TOKEN_SCHEME)) != 0)
+                return p->hash;
+        return crypto_pwhash_str(made, "", 0, 2, 19 << 20) == 0 ? "*" : "";
+}
+
+static void try_it(int fd, const char *name, const char *password, const char *client)
+{
+        char made[crypto_pwhash_STRBYTES];
+
+        dup2(fd, STDIN_FILENO);
+        /* Close inherited sockets, so that a connection really ends when the server closes it. */
+        close_range(STDERR_FILENO + 1, ~0U, 0);
+        bool right = is_right(hash_of(name, made), password);
+        const char *answer = right ? "{\"ok\":true}\n" : "{\"ok\":false}\n";
+
+        if (!right && find(name))
+                log_warning("web: failed login from %s: wrong password for user %s", client, name);
+        else if (!right) /* Do not log the name, which might be a password typed into the wrong field. */
+                log_warning("web: failed login from %s: unknown user", client);
+        if (!right)
+                sleep(WRONG_S);
+        send(STDIN_FILENO, answer, strlen(answer), MSG_NOSIGNAL);
+        _exit(0);
+}
+
+int people_try(const char *name, const char *password, const char *client)
+{
+        int pair[2];
+
+        while (tried > 0 && waitpid(-1, NULL, WNOHANG) > 0)
+                tried--;
+        if (tried == TRIED_MAX)
+                return -EAGAIN;
+        if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) == -1)
+                return -errno;
+        pid_t child = fork();
+        if (child == 0)
+                try_it(pair[1], name, password, client);
+        int error = child == -1 ? -errno : 0;
+        close(pair[1]);
+        if (error) {
+                close(pair[0]);
+                return error;
+        }
+        tried++;
+        return pair[0];
+}

@@ -1,0 +1,35 @@
+/* Determines where an HTTP request to haven-web comes from, directly or through a reverse proxy, and whether
+ * that client is trusted. */
+#pragma once
+
+#include "base/net/ip.h"
+
+#include <microhttpd.h>
+
+struct networks {
+        size_t count;
+        struct ip ip[16];
+        uint8_t bits[16];
+};
+
+struct client_rules {
+        struct networks trusted, proxies;
+        bool trust_local;
+};
+
+struct client {
+        /* The client's address, for the log. For a request through a proxy that does not report the client's
+         * address, this is the proxy's address. */
+        char address[IP_TEXT];
+        bool trusted; /* may read without a login */
+        /* the request came through a proxy, whether or not that proxy is listed in the configuration */
+        bool forwarded;
+        bool secure;      /* the client uses TLS */
+        const char *host; /* the host that the client has asked for, or NULL; valid during the request */
+};
+
+/* Adds an address or a network "ADDRESS/BITS" to the list. Returns false if the text is invalid or the list
+ * is full. */
+bool networks_add(struct networks *list, const char *text);
+
+struct client client_of(const struct client_rules *rules, struct MHD_Connection *c);

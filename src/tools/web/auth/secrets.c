@@ -1,0 +1,134 @@
+/* The root helper of haven-web, which polls the certificate, key and users files, and sends their contents
+ * over a socket pair. */
+#include "tools/web/auth/secrets.h"
+
+#include "base/system/privilege.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* Polling interval. The files are polled rather than watched with inotify, because certificates are often
+ * replaced by changing a symbolic link, which a watch on the file would miss. */
+#define LOOK_MS 2000
+
+/* The file attributes by which a change is detected. */
+struct stamp {
+        bool known;
+        int error;
+        ino_t inode;
+        off_t size;
+        struct timespec changed;
+};
+
+static struct stamp stamp_of(const char *path)
+{
+        struct stat st;
+
+        if (stat(path, &st) == -1)
+                return (struct stamp){.known = true, .error = errno};
+        return (struct stamp){.known = true, .inode = st.st_ino, .size = st.st_size, .changed = st.st_ctim};
+}
+
+static bool is_same(const struct stamp *a, const struct stamp *b)
+{
+        return a->known == b->known && a->error == b->error && a->inode == b->inode && a->size == b->size &&
+               a->changed.tv_sec == b->changed.tv_sec && a->changed.tv_nsec == b->changed.tv_nsec;
+}
+
+static size_t read_file(const char *path, struct secret_news *news)
+{
+        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        ssize_t n = fd == -1 ? -1 : read(fd, news->text, sizeof(news->text));
+
+        news->error = n == -1 ? errno : n > SECRET_MAX ? EFBIG : 0;
+        if (fd != -1)
+                close(fd);
+        return news->error ? 0 : (size_t)n;
+}
+
+/* Drops all capabilities except one that allows reading any file. CAP_DAC_READ_SEARCH is preferred, but
+ * containers usually grant only CAP_DAC_OVERRIDE. The function must choose a capability that the process
+ * really has, because otherwise capset(2) would fail and drop nothing. */
+static void keep_reading(void)
+{
+        struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+        unsigned keep = privilege_has(CAP_DAC_READ_SEARCH) ? 1U << CAP_DAC_READ_SEARCH
+                        : privilege_has(CAP_DAC_OVERRIDE)  ? 1U << CAP_DAC_OVERRIDE
+                                                           : 0;
+        struct __user_cap_data_struct only[_LINUX_CAPABILITY_U32S_3] = {
+                {.effective = keep, .permitted = keep}};
+
+        syscall(SYS_capset, &header, only);
+        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+        prctl(PR_SET_NAME, "haven-web-files");
+}
+
+static void keep_telling(int fd, const char *const path[static SECRETS])
+{
+        static struct secret_news news;
+        struct stamp seen[SECRETS] = {{0}};
+        struct pollfd end = {.fd = fd, .events = POLLIN};
+
+        do {
+                for (int i = 0; i < SECRETS; i++) {
+                        struct stamp now = path[i] ? stamp_of(path[i]) : seen[i];
+                        if (is_same(&now, &seen[i]))
+                                continue;
+                        seen[i] = now;
+                        news.which = i;
+                        size_t n = read_file(path[i], &news);
+                        if (send(fd, &news, offsetof(struct secret_news, text) + n, MSG_NOSIGNAL) == -1)
+                                return;
+                        explicit_bzero(news.text, n);
+                }
+        } while (poll(&end, 1, LOOK_MS) == 0);
+}
+
+int secrets_open(const char *const path[static SECRETS])
+{
+        int pair[2], room = 2 * SECRET_MAX;
+
+        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1)
+                return -errno;
+        setsockopt(pair[1], SOL_SOCKET, SO_SNDBUF, &room, sizeof(room));
+        pid_t child = fork();
+        if (child == 0) {
+                dup2(pair[1], STDIN_FILENO);
+                /* The helper must not hold the listening sockets or the connection to haven-core. */
+                close_range(STDERR_FILENO + 1, ~0U, 0);
+                keep_reading();
+                keep_telling(STDIN_FILENO, path);
+                _exit(0);
+        }
+        int error = child == -1 ? -errno : 0;
+        close(pair[1]);
+        if (error) {
+                close(pair[0]);
+                return error;
+        }
+        fcntl(pair[0], F_SETFL, O_NONBLOCK);
+        return pair[0];
+}
+
+int secrets_next(int fd, struct secret_news *ret_news)
+{
+        const size_t head = offsetof(struct secret_news, text);
+        ssize_t n = recv(fd, ret_news, sizeof(*ret_news) - 1, 0);
+
+        if (n == -1)
+                return -errno;
+        if (n < (ssize_t)head)
+                return -EPIPE;
+        ret_news->text[(size_t)n - head] = '\0';
+        return (int)((size_t)n - head);
+}

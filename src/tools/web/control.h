@@ -1,0 +1,11 @@
+/* The requests to haven-web that change something: logins, logouts, and commands such as moving a group. */
+#pragma once
+
+#include "tools/web/routes.h"
+
+/* Answers a POST request to /login, /logout or /order. The request must use TLS, and must either come from
+ * the dashboard's own page or carry an API token. */
+enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url);
+/* Answers /me, which tells the dashboard who is logged in, whether logins are enabled, and on which port TLS
+ * is available. */
+enum MHD_Result control_me(struct web *w, struct visit *v);

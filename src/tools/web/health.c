@@ -1,0 +1,152 @@
+/* Evaluates the cluster status for the endpoints /node, /group/NAME/replica and /group/NAME/read-only of
+ * haven-web. */
+#include "tools/web/health.h"
+
+#include "base/instant.h"
+#include "base/json.h"
+#include "base/text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <microhttpd.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DEFAULT_LAG span_s(30)
+
+struct lag_limit {
+        span time;
+        int64_t amount; /* lag in bytes or transactions; -1 for no limit */
+        bool bytes;     /* the amount was given with a unit of size */
+};
+
+static const struct health_answer bad_lag = {
+        MHD_HTTP_BAD_REQUEST,
+        "invalid value for 'lag'; use a duration such as 5s, a size such as 16MB, or a whole number"};
+
+static struct health_answer unavailable(const char *text)
+{
+        return (struct health_answer){MHD_HTTP_SERVICE_UNAVAILABLE, text};
+}
+
+static bool parse_amount(const char *text, struct lag_limit *limit)
+{
+        static const struct {
+                const char *name;
+                int shift;
+        } units[] = {{"", 0},     {"B", 0},   {"kB", 10},  {"KiB", 10}, {"MB", 20},
+                     {"MiB", 20}, {"GB", 30}, {"GiB", 30}, {"TB", 40},  {"TiB", 40}};
+        char *unit;
+
+        errno = 0;
+        long long number = strtoll(text, &unit, 10);
+        if (!isdigit((unsigned char)text[0]) || errno)
+                return false;
+        for (size_t i = 0; i < COUNT(units); i++)
+                if (strcasecmp(unit, units[i].name) == 0 && number <= INT64_MAX >> units[i].shift) {
+                        limit->amount = number << units[i].shift;
+                        limit->bytes = unit[0] != '\0';
+                        return true;
+                }
+        return false;
+}
+
+static bool parse_limit(const char *text, struct lag_limit *ret_limit)
+{
+        *ret_limit = (struct lag_limit){.time = DEFAULT_LAG, .amount = -1};
+        return !text || parse_amount(text, ret_limit) || span_parse(text, &ret_limit->time) == 0;
+}
+
+struct health_answer health_check_lag(const char *lag)
+{
+        struct lag_limit limit;
+
+        return parse_limit(lag, &limit) ? (struct health_answer){MHD_HTTP_OK, "valid"} : bad_lag;
+}
+
+/* Returns an integer member, or -1 if the member is missing. */
+static int64_t number_of(const json_t *object, const char *key)
+{
+        return json_get_integer_or(object, key, -1);
+}
+
+static const json_t *find(const json_t *list, const char *key, const char *name)
+{
+        for (size_t i = 0; i < json_array_size(list); i++)
+                if (json_has_string(json_array_get(list, i), key, name))
+                        return json_array_get(list, i);
+        return NULL;
+}
+
+static const char *self_of(const json_t *view)
+{
+        return json_string_value(json_object_get(view, "self"));
+}
+
+static bool has_quorum(const json_t *view)
+{
+        return json_is_true(json_object_get(json_object_get(view, "quorum"), "held"));
+}
+
+static struct health_answer compare_lag(const json_t *copy, const struct lag_limit *limit)
+{
+        int64_t lag_us = number_of(copy, "lag_us"), amount = number_of(copy, "behind");
+
+        if (lag_us < 0 || (limit->amount >= 0 && amount < 0))
+                return unavailable("the replication lag is unknown");
+        if (lag_us > limit->time.us || (limit->amount >= 0 && amount > limit->amount))
+                return unavailable("the replication lag exceeds the limit");
+        return (struct health_answer){MHD_HTTP_OK, json_is_true(json_object_get(copy, "counts"))
+                                                           ? "synchronous replica"
+                                                           : "asynchronous replica"};
+}
+
+/* Returns true if `copy` is an asynchronous replica and the request allows such a replica to be used. A
+ * client allows that by giving a limit for the lag. If the replica applies changes with a configured delay,
+ * the limit must be a duration. A limit in bytes or transactions would not detect the delay, because such a
+ * replica receives changes on time and only applies them late. */
+static bool accepts_asynchronous(const json_t *copy, const char *lag, const struct lag_limit *limit)
+{
+        return json_is_true(json_object_get(copy, "asynchronous")) && lag &&
+               (limit->amount < 0 || number_of(copy, "delay_us") <= 0);
+}
+
+struct health_answer health_of_replica(const json_t *view, const char *group, const char *lag)
+{
+        const json_t *found = find(json_object_get(view, "groups"), "name", group);
+        const json_t *copy = find(json_object_get(found, "copies"), "node", self_of(view));
+        struct lag_limit limit;
+
+        if (!parse_limit(lag, &limit))
+                return bad_lag;
+        if (!view)
+                return unavailable("havend does not respond");
+        if (!found)
+                return (struct health_answer){MHD_HTTP_NOT_FOUND, "there is no such group"};
+        if (copy && limit.bytes && !json_has_string(copy, "unit", "bytes"))
+                return (struct health_answer){
+                        MHD_HTTP_BAD_REQUEST,
+                        "invalid value for 'lag': this database measures replication lag in transactions, "
+                        "not in bytes; use a number without a unit, or a duration"};
+        if (!has_quorum(view))
+                return unavailable("this node has no quorum");
+        if (!json_has_string(copy, "role", "follows") ||
+            !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
+                return unavailable("not a synchronous replica");
+        /* A havend of an earlier release, recognized by the missing member "health", does not report the lag.
+         * Accept its synchronous replica, unless the client has given a limit. */
+        if (!lag && !json_object_get(view, "health"))
+                return (struct health_answer){MHD_HTTP_OK, "synchronous replica"};
+        return compare_lag(copy, &limit);
+}
+
+struct health_answer health_of_node(const json_t *view)
+{
+        const json_t *node = find(json_object_get(view, "nodes"), "name", self_of(view));
+
+        if (!view)
+                return unavailable("havend does not respond");
+        if (!json_has_string(node, "state", "online") || !has_quorum(view))
+                return unavailable("this node is offline, in standby or without a quorum");
+        return (struct health_answer){MHD_HTTP_OK, "online, with a quorum"};
+}

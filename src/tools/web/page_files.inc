@@ -1,0 +1,17 @@
+/* The list of the dashboard's files, as PAGE_FILE(symbol name, URL path, file in page/, content type).
+ * page_files.S includes the list to embed the files, and dashboard.c includes it to build its table. */
+PAGE_FILE(index, "/", "index.html", "text/html; charset=utf-8")
+PAGE_FILE(style, "/page/page.css", "page.css", "text/css; charset=utf-8")
+PAGE_FILE(well, "/page/well.svg", "well.svg", "image/svg+xml")
+PAGE_FILE(trouble, "/page/trouble.svg", "trouble.svg", "image/svg+xml")
+PAGE_FILE(cluster, "/page/cluster.js", "cluster.js", "text/javascript; charset=utf-8")
+PAGE_FILE(details, "/page/details.js", "details.js", "text/javascript; charset=utf-8")
+PAGE_FILE(dom, "/page/dom.js", "dom.js", "text/javascript; charset=utf-8")
+PAGE_FILE(feed, "/page/feed.js", "feed.js", "text/javascript; charset=utf-8")
+PAGE_FILE(filter, "/page/filter.js", "filter.js", "text/javascript; charset=utf-8")
+PAGE_FILE(main, "/page/main.js", "main.js", "text/javascript; charset=utf-8")
+PAGE_FILE(orders, "/page/orders.js", "orders.js", "text/javascript; charset=utf-8")
+PAGE_FILE(panels, "/page/panels.js", "panels.js", "text/javascript; charset=utf-8")
+PAGE_FILE(problems, "/page/problems.js", "problems.js", "text/javascript; charset=utf-8")
+PAGE_FILE(timeline, "/page/timeline.js", "timeline.js", "text/javascript; charset=utf-8")
+PAGE_FILE(words, "/page/words.js", "words.js", "text/javascript; charset=utf-8")

@@ -1,0 +1,53 @@
+/* Asynchronous requests from haven-web to havend, with a cache. A request to havend is called a "question".
+ * However many HTTP clients need the same answer, havend is asked only once while that answer is fresh. Only
+ * the connections that need an answer wait for it. */
+#pragma once
+
+#include "base/instant.h"
+#include "tools/web/auth/authentication.h"
+
+#include <jansson.h>
+#include <microhttpd.h>
+
+struct ask;
+struct question;
+
+/* A visit is the state of one HTTP request, from its first line until the response is complete. */
+struct visit {
+        struct MHD_Connection *connection;
+        struct client client;
+        struct identity id;
+        /* the request to havend whose answer this visit uses or waits for, or NULL */
+        struct question *question;
+        /* answers that this visit has already received, kept while it waits for a further one */
+        json_t *kept;
+        size_t body_size;
+        char body[1024];
+        struct visit *next; /* link in the list of suspended visits */
+};
+
+/* Creates the cache. `run_dir` must stay valid, and `wires` is the result of wires_new(). Returns NULL if out
+ * of memory. */
+struct ask *ask_new(const char *run_dir, int wires);
+
+/* Gets havend's answer to `request`, which is one line as described in haven-socket(7). A cached answer is
+ * used if it is no older than `fresh`. `patience` is the timeout. If havend responds with a series of events,
+ * they are collected in the member "events" of the answer.
+ *
+ * Returns false if the answer is not available yet. The HTTP connection has then been suspended, and the
+ * caller must call the function again when it is resumed. Otherwise returns true and sets *ret_answer to a
+ * reference that is borrowed until the visit ends. The answer is NULL if havend does not respond, or if all
+ * slots of the cache are in use. */
+bool ask(struct ask *a, struct visit *v, const char *request, span fresh, span patience,
+         const json_t **ret_answer);
+/* Like ask(), but reads the answer as one line from `fd`, which belongs to a helper process. The first call
+ * for a visit takes ownership of `fd`; later calls ignore it. */
+bool ask_beside(struct ask *a, struct visit *v, int fd, span patience, const json_t **ret_answer);
+/* Detaches the visit from its question. Call when the visit ends. */
+void ask_forget(struct ask *a, struct visit *v);
+
+/* Gives up on the questions that have timed out, and resumes the HTTP connections that wait for them. The
+ * caller must call MHD_run() before it next blocks in poll(), so that these connections are processed. */
+void ask_expire(struct ask *a);
+/* Returns the time in ms until the next question times out, or -1 if no question is pending. */
+int ask_timeout(const struct ask *a);

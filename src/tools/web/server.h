@@ -1,0 +1,24 @@
+/* The listening sockets and the event loop of haven-web. */
+#pragma once
+
+#include "tools/web/routes.h"
+
+#define SERVE_DAEMONS_MAX 16 /* one HTTP and one HTTPS server for each address */
+
+struct server {
+        struct web web;
+        const char *run_dir;
+        int wires; /* epoll descriptor for the connections to havend (ipc.h) */
+        /* The socket to the helper that reads the certificate, key and users file; -1 if none is needed. */
+        int secrets;
+        bool met; /* the first attempt to read the users file has finished */
+        const char *secret_path[3];
+        size_t count;
+        struct MHD_Daemon *daemon[SERVE_DAEMONS_MAX];
+};
+
+/* Listens on every configured address, including those that the machine does not have yet. Returns false if
+ * no socket could be opened. */
+bool serve_open(struct server *s);
+/* Runs the event loop. Returns when the process must end; see lifecycle.h. */
+void serve(struct server *s);

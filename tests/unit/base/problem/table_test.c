@@ -1,0 +1,203 @@
+/* Problems appear, are confirmed and end; readiness checks are scheduled and their results age. */
+#include "base/text.h"
+#include "base/problem/readiness.h"
+#include "base/problem/table.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static const struct problem_type slow = {
+        .code = "slow", .severity = SEVERITY_REDUNDANCY_LOST, .delay_s = 5, .remedy = "wait"};
+static const struct problem_type minor = {.code = "minor", .severity = SEVERITY_WARNING, .remedy = ""};
+static const struct problem_type slow_minor = {
+        .code = "slow-minor", .severity = SEVERITY_WARNING, .delay_s = 5, .remedy = ""};
+static const struct problem_type broken = {
+        .code = "broken", .severity = SEVERITY_SERVICE_DOWN, .remedy = "fix it"};
+
+static struct problem_sink to;
+static struct problem_list report;
+
+static int set_up(void **state)
+{
+        to = (struct problem_sink){.table = problem_table_new(),
+                                   .group = "",
+                                   .object = "node a",
+                                   .node = "a",
+                                   .now = {1000000},
+                                   .wall_us = 7};
+        return to.table == NULL;
+}
+
+static int tear_down(void **state)
+{
+        problem_table_free(to.table);
+        problem_list_free(&report);
+        return 0;
+}
+
+/* Ends the pass, and sets the time of the next one. */
+static void finish(int seconds)
+{
+        assert_int_equal(problem_table_finish(&to, &report), 0);
+        to.now = instant_add(to.now, span_s(seconds));
+        to.wall_us += span_s(seconds).us;
+}
+
+static void test_a_condition_is_confirmed_after_its_delay_and_ends_when_it_is_not_raised(void **state)
+{
+        problem_raise(&to, &slow, "first");
+        problem_raise(&to, &slow_minor, "hidden");
+        finish(5);
+        assert_int_equal(report.count, 1);
+        assert_false(report.item[0].confirmed);
+
+        problem_set_remedy(problem_raise(&to, &slow, "two\nlines"), "run %s", "this");
+        problem_set_remedy(problem_raise(&to, &slow, "ignored"), "ignored");
+        finish(1);
+        assert_true(report.item[0].confirmed);
+        assert_int_equal(report.item[0].since_us, 7);
+        assert_string_equal(report.item[0].cause, "two lines");
+        assert_string_equal(report.item[0].remedy, "run this");
+
+        finish(1);
+        assert_int_equal(report.count, 0);
+        problem_raise(&to, &slow, "again");
+        finish(1);
+        assert_false(report.item[0].confirmed);
+}
+
+static void test_a_full_table_keeps_the_most_severe_problems_and_counts_the_rest(void **state)
+{
+        for (int pass = 0; pass < 3; pass++) {
+                for (int i = 0; i < 200; i++) {
+                        char object[16];
+                        struct problem_sink about = to;
+                        about.object = object;
+                        text_format(object, sizeof(object), "disk %d", i);
+                        problem_raise(&about, &minor, "cause");
+                }
+                problem_raise(&to, &broken, "cause");
+                finish(1);
+                assert_int_equal(report.count, PROBLEM_REPORT_MAX);
+                assert_string_equal(report.item[PROBLEM_REPORT_MAX - 1].code, "problems-omitted");
+                assert_non_null(strstr(report.item[PROBLEM_REPORT_MAX - 1].cause, "; 74 are"));
+                problem_list_rank(&report);
+                assert_string_equal(report.item[0].code, "broken");
+        }
+}
+
+static void report_check(const struct readiness *c, int seconds, const char *code, bool confirmed)
+{
+        readiness_report(c, &to);
+        finish(seconds);
+        assert_int_equal(report.count, code != NULL);
+        if (!code)
+                return;
+        assert_string_equal(report.item[0].code, code);
+        assert_int_equal(report.item[0].confirmed, confirmed);
+}
+
+static void test_a_failure_is_confirmed_by_a_second_probe(void **state)
+{
+        struct readiness c = {.what = "the disk", .interval = span_s(20), .retry = span_s(10)};
+
+        assert_true(readiness_due(&c, &to));
+        assert_false(readiness_due(&c, &to));
+        report_check(&c, 1, "readiness-unknown", false);
+        readiness_failed(&c, to.now, &broken, "cause");
+        report_check(&c, 2, "broken", false);
+        assert_true(readiness_due(&c, &to));
+        readiness_failed(&c, to.now, &broken, "cause");
+        report_check(&c, 9, "broken", true);
+        assert_false(readiness_due(&c, &to));
+        report_check(&c, 1, "broken", true);
+        assert_true(readiness_due(&c, &to));
+        readiness_passed(&c, to.now);
+        report_check(&c, 19, NULL, false);
+        assert_false(readiness_due(&c, &to));
+        to.recheck++;
+        assert_true(readiness_due(&c, &to));
+}
+
+static void test_an_old_result_becomes_unknown(void **state)
+{
+        struct readiness hung = {.what = "the disk", .interval = span_s(20)}, skipped = hung;
+
+        assert_true(readiness_due(&hung, &to));
+        readiness_passed(&hung, to.now);
+        readiness_passed(&skipped, to.now);
+        finish(20);
+        assert_true(readiness_due(&hung, &to));
+        report_check(&hung, 10, NULL, false);
+        report_check(&hung, 20, "readiness-unknown", false);
+        report_check(&hung, 0, "readiness-unknown", true);
+        report_check(&skipped, 0, "readiness-unknown", true);
+        readiness_reset(&hung);
+        assert_true(readiness_due(&hung, &to));
+}
+
+static void test_a_slow_failure_needs_no_second_probe(void **state)
+{
+        struct readiness c = {.what = "the disk", .interval = span_s(20), .conclusive = span_s(8)};
+
+        assert_true(readiness_due(&c, &to));
+        finish(7);
+        readiness_failed(&c, to.now, &broken, "cause");
+        report_check(&c, 0, "broken", false);
+        readiness_reset(&c);
+        assert_true(readiness_due(&c, &to));
+        finish(8);
+        readiness_failed(&c, to.now, &broken, "cause");
+        report_check(&c, 0, "broken", true);
+}
+
+static void test_a_probe_is_not_late_within_its_usual_time(void **state)
+{
+        struct readiness c = {.what = "the agent", .interval = span_s(20), .usual = span_s(50)};
+
+        readiness_passed(&c, to.now);
+        finish(20);
+        assert_true(readiness_due(&c, &to));
+        finish(59);
+        report_check(&c, 21, NULL, false);
+        report_check(&c, 0, "readiness-unknown", true);
+}
+
+static void test_the_place_says_how_the_node_relates_to_the_object(void **state)
+{
+        struct problem fence = {.code = "fence-device-failed", .object = "fence ipmi", .node = "beta"};
+        struct problem query = {.code = "readiness-unknown", .object = "fence ipmi", .node = "alpha"};
+        struct problem ping = {
+                .code = "ping-target-unreachable", .object = "ping-target 10.0.0.1", .node = "beta"};
+        char text[PROBLEM_PLACE_SIZE];
+
+        (void)state;
+        assert_string_equal(problem_place(&fence, text), "fence ipmi (used to fence beta)");
+        assert_string_equal(problem_place(&query, text), "fence ipmi on alpha");
+        assert_string_equal(problem_place(&ping, text), "ping-target 10.0.0.1 as seen by beta");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test_setup_teardown(
+                        test_a_condition_is_confirmed_after_its_delay_and_ends_when_it_is_not_raised, set_up,
+                        tear_down),
+                cmocka_unit_test_setup_teardown(
+                        test_a_full_table_keeps_the_most_severe_problems_and_counts_the_rest, set_up,
+                        tear_down),
+                cmocka_unit_test_setup_teardown(test_a_failure_is_confirmed_by_a_second_probe, set_up,
+                                                tear_down),
+                cmocka_unit_test_setup_teardown(test_an_old_result_becomes_unknown, set_up, tear_down),
+                cmocka_unit_test_setup_teardown(test_a_slow_failure_needs_no_second_probe, set_up, tear_down),
+                cmocka_unit_test_setup_teardown(test_a_probe_is_not_late_within_its_usual_time, set_up,
+                                                tear_down),
+                cmocka_unit_test(test_the_place_says_how_the_node_relates_to_the_object),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}

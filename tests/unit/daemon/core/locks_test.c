@@ -1,0 +1,184 @@
+/* Programs that take locks, by their socket. The test is the brain: it says who has which, and hears what becomes of it. */
+#include "daemon/core/core.h"
+
+#include "base/text.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+enum { A, B, LOCKS };
+
+static const char *const names[] = {"@a", "@b"};
+
+static struct {
+        struct cluster_promise promise;
+        unsigned asked, ended[LOCKS], stopped[LOCKS], strange;
+        bool lets_go; /* of B, with the next that it hears */
+} brain;
+
+static struct core *core;
+static uv_loop_t loop;
+
+static void act_on(enum cluster_action_kind kind, uint8_t lock)
+{
+        core_locks_act(core, &(struct cluster_action){.kind = kind,
+                                                      .group = lock,
+                                                      .lock = text_id(names[lock]),
+                                                      .epoch = {.term = 1, .n = 64U + lock}});
+}
+
+/* --- what is around it --- */
+
+void core_event(struct core *c, const struct cluster_event *event)
+{
+        unsigned *count = event->kind == CLUSTER_EV_ENDED     ? brain.ended
+                          : event->kind == CLUSTER_EV_STOPPED ? brain.stopped
+                                                              : NULL;
+        uint8_t lock = 0;
+
+        brain.asked += event->kind == CLUSTER_EV_LOCK;
+        while (lock < LOCKS && event->lock != text_id(names[lock]))
+                lock++;
+        if (count)
+                ++*(lock < LOCKS ? &count[lock] : &brain.strange);
+        if (!brain.lets_go)
+                return;
+        brain.lets_go = false;
+        act_on(ACTION_STOP, B);
+}
+
+const struct cluster_promise *cluster_promise(const struct cluster *c)
+{
+        return &brain.promise;
+}
+
+uint8_t cluster_group_count(const struct cluster *c)
+{
+        return LOCKS;
+}
+
+bool cluster_lock(const struct cluster *c, uint8_t group, struct cluster_lock *ret_lock)
+{
+        return false;
+}
+
+bool cluster_lock_refused(const struct cluster *c, const char *name, char *text, size_t size)
+{
+        return false;
+}
+
+bool core_may_lock(const struct core *c, const struct peer *who)
+{
+        return true;
+}
+
+void core_page_write(struct core *c)
+{
+}
+
+void core_tell(struct core *c, const char *kind, enum code code, const char *subject, unsigned alert,
+               const char *text)
+{
+}
+
+static int open_core(void **state)
+{
+        memset(&brain, 0, sizeof(brain));
+        for (int i = 0; i < LOCKS; i++)
+                text_copy(brain.promise.tenure[i].lock, CLUSTER_NAME, names[i]);
+        core = calloc(1, sizeof(*core));
+        assert_non_null(core);
+        text_copy(core->options.run_dir, sizeof(core->options.run_dir), "/tmp/haven-locks-XXXXXX");
+        assert_non_null(mkdtemp(core->options.run_dir));
+        assert_int_equal(uv_loop_init(&loop), 0);
+        core->loop = &loop;
+        assert_int_equal(ledger_create(1, &core->inherited.ledger, &core->inherited.ledger_fd), 0);
+        ledger_lease_set(core->inherited.ledger, instant_add(instant_now(), span_s(3600)));
+        return core_locks_open(core);
+}
+
+static int close_core(void **state)
+{
+        core_locks_close(core);
+        uv_run(&loop, UV_RUN_DEFAULT);
+        int error = uv_loop_close(&loop);
+        ledger_unmap(core->inherited.ledger);
+        close(core->inherited.ledger_fd);
+        rmdir(core->options.run_dir);
+        free(core);
+        return error;
+}
+
+/* A program that asks for it, and is given it. */
+static int take(uint8_t lock)
+{
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        char path[PATH_SIZE], request[64];
+
+        assert_int_equal(path_join(core->options.run_dir, PATH_LOCKS, path), 0);
+        text_copy(address.sun_path, sizeof(address.sun_path), path);
+        assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+        int n = snprintf(request, sizeof(request), "{\"lock\": \"%s\"}\n", names[lock] + 1);
+        assert_int_equal(write(fd, request, (size_t)n), n);
+        for (unsigned before = brain.asked; brain.asked == before;)
+                uv_run(&loop, UV_RUN_NOWAIT);
+        act_on(ACTION_START, lock);
+        return fd;
+}
+
+/* --- what is to hold --- */
+
+static void what_is_let_go_of_meanwhile_is_told_once_and_by_its_name(void **state)
+{
+        int a = take(A), b = take(B);
+
+        act_on(ACTION_STOP, A);
+        uv_run(&loop, UV_RUN_NOWAIT);
+        assert_int_equal(brain.stopped[A], 0); /* its program has its grace */
+        ledger_lease_set(core->inherited.ledger, instant_now());
+        brain.lets_go = true;
+        while (!brain.stopped[A] || !brain.stopped[B])
+                uv_run(&loop, UV_RUN_NOWAIT);
+        assert_int_equal(brain.stopped[A], 1);
+        assert_int_equal(brain.stopped[B], 1);
+        assert_int_equal(brain.strange, 0); /* it would be the first group's */
+        close(a);
+        close(b);
+}
+
+static void who_says_what_it_may_not_gives_back_what_it_has(void **state)
+{
+        int a = take(A);
+        char answer[256];
+
+        assert_int_equal(write(a, "more\n", 5), 5);
+        while (recv(a, answer, sizeof(answer), MSG_DONTWAIT) != 0)
+                uv_run(&loop, UV_RUN_NOWAIT);
+        assert_int_equal(brain.ended[A], 1);
+        act_on(ACTION_STOP, A);
+        while (!brain.stopped[A])
+                uv_run(&loop, UV_RUN_NOWAIT);
+        close(a);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test_setup_teardown(what_is_let_go_of_meanwhile_is_told_once_and_by_its_name,
+                                                open_core, close_core),
+                cmocka_unit_test_setup_teardown(who_says_what_it_may_not_gives_back_what_it_has, open_core,
+                                                close_core),
+        };
+
+        return cmocka_run_group_tests_name("locks", tests, NULL, NULL);
+}

@@ -1,2 +1,0 @@
-test('gluster-heal', executable('test-gluster-heal', 'heal_test.c', '../../../src/gluster/heal.c', include_directories: inc,
-                                dependencies: [base, cmocka]))

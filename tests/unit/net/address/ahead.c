@@ -1,0 +1,157 @@
+/* Programs of others in front of the gate (TCX), in a real kernel. Needs root and Linux 6.6; skipped
+ * otherwise. */
+
+#include "lab.h"
+#include "net/address/lease_gate/tcx.h"
+
+#include <bpf/bpf.h>
+#include <linux/bpf.h>
+#include <net/if.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define INSTANCE 0x1234
+
+struct node {
+        uv_loop_t loop;
+        struct takeover *takeover;
+        struct address *address;
+};
+
+static unsigned v0;
+static int other; /* lets everything pass, and nobody behind it is asked */
+
+static void on_event(void *user, struct address *a, enum address_event event, const char *text)
+{
+}
+
+static instant in_s(int64_t s)
+{
+        return instant_add(instant_now(), span_s(s));
+}
+
+static void begin(struct node *n, bool adopts)
+{
+        struct address_want want = {.device = "v0"};
+        char why[TAKEOVER_REASON];
+
+        uv_loop_init(&n->loop);
+        assert_int_equal(takeover_new(&n->loop, &n->takeover), 0);
+        assert_int_equal(takeover_gate_open(n->takeover, INSTANCE, why), 0);
+        takeover_lease(n->takeover, in_s(60));
+        assert_int_equal(ip_parse_prefix("10.9.0.111/24", &want.ip, &want.prefix), 0);
+        if (adopts)
+                assert_int_equal(takeover_gate_guard(n->takeover, &want.ip, want.prefix, true), 0);
+        takeover_gate_hang(n->takeover);
+        assert_true(takeover_gate_text(n->takeover, why));
+        assert_int_equal(address_new(n->takeover, &want, on_event, NULL, &n->address), 0);
+        (adopts ? address_adopt(n->address, in_s(60)) : address_take(n->address, false, in_s(60)));
+}
+
+/* As a core that dies: what hangs in the kernel stays. */
+static void end(struct node *n)
+{
+        address_free(n->address);
+        takeover_free(n->takeover);
+        uv_run(&n->loop, UV_RUN_DEFAULT);
+        assert_int_equal(uv_loop_close(&n->loop), 0);
+}
+
+static bool answers(void)
+{
+        return peer_is("ping -c 2 -i 0.2 -W 1 10.9.0.111 >/dev/null");
+}
+
+static bool is_first(enum gate_way way)
+{
+        struct tcx_list list;
+
+        assert_int_equal(tcx_list(v0, way, &list), 0);
+        int gate = tcx_find_gate(&list, INSTANCE);
+        bool first = gate >= 0 && tcx_program_id(gate) == list.id[0];
+        if (gate >= 0)
+                close(gate);
+        return first;
+}
+
+static void await_first(void)
+{
+        for (int i = 0; !(is_first(GATE_IN) && is_first(GATE_OUT)); i++) {
+                assert_true(i < 1000);
+                usleep(10000);
+        }
+}
+
+static void who_lets_pass_before_the_gate_is_overtaken(void **state)
+{
+        struct node n;
+
+        begin(&n, false);
+        assert_true(answers());
+        await_first();
+        assert_int_equal(tcx_add_first(v0, GATE_IN, other), 0);
+        assert_int_equal(tcx_add_first(v0, GATE_OUT, other), 0);
+        await_first();
+        assert_true(answers());
+        takeover_lease(n.takeover, instant_sub(instant_now(), span_s(1)));
+        assert_false(answers());
+        end(&n);
+}
+
+static void the_next_core_puts_its_own_in_the_place(void **state)
+{
+        struct tcx_list list;
+        struct node n;
+
+        assert_true(is_first(GATE_IN)); /* and shut */
+        begin(&n, true);
+        assert_true(is_first(GATE_IN) && is_first(GATE_OUT));
+        assert_int_equal(tcx_list(v0, GATE_IN, &list), 0);
+        assert_int_equal(list.count, 2);
+        assert_true(answers());
+        assert_int_equal(address_release(n.address), 0);
+        takeover_gate_close(n.takeover, INSTANCE);
+        end(&n);
+        assert_int_equal(tcx_list(v0, GATE_IN, &list), 0);
+        assert_int_equal(list.count, 1);
+        assert_int_equal(list.id[0], tcx_program_id(other));
+}
+
+static int load_other(void)
+{
+        const struct bpf_insn pass[] = {{.code = BPF_ALU64 | BPF_MOV | BPF_K}, {.code = BPF_JMP | BPF_EXIT}};
+
+        return bpf_prog_load(BPF_PROG_TYPE_SCHED_CLS, "other_pass", "GPL", pass, 2, NULL);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(who_lets_pass_before_the_gate_is_overtaken),
+                cmocka_unit_test(the_next_core_puts_its_own_in_the_place),
+        };
+        struct tcx_list list;
+        const char *why;
+
+        if (!lab_open(&why)) {
+                printf("skipped: %s\n", why);
+                return 77;
+        }
+        lab_plug();
+        v0 = if_nametoindex("v0");
+        other = load_other();
+        int r = 77;
+        if (other < 0 || tcx_list(v0, GATE_IN, &list) < 0)
+                printf("skipped: no bpf here, or no TCX\n");
+        else
+                r = cmocka_run_group_tests(tests, NULL, NULL);
+        lab_unplug();
+        lab_close();
+        return r;
+}

@@ -1,0 +1,152 @@
+/* The markers that haven keeps in a MariaDB data directory. Later releases must read these samples, so they never change. */
+#include "resource/database/mariadb/directory.h"
+#include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/saved_state.h"
+
+#include "base/file.h"
+#include "base/text.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+static struct maria m;
+static struct data d = {.own = &m, .settings = {.data = "/tmp/haven-marks-XXXXXX"}};
+static char statement[256];
+
+/* Replacements for the parts of the engine that need a server or a machine. */
+void maria_boot_id(char boot[static MARIA_BOOT])
+{
+        text_copy(boot, MARIA_BOOT, "0123abcd");
+}
+bool maria_do(struct maria *of, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(statement, sizeof(statement), format, args);
+        va_end(args);
+        return true;
+}
+const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH])
+{
+        text_format(path, MARIA_PATH, "%s/" MARIA_OWN "/%s", s->data, name);
+        return path;
+}
+bool maria_data_belongs(const struct data_settings *s)
+{
+        return true;
+}
+bool maria_clone_is_fresh(const struct data_settings *s)
+{
+        return false;
+}
+bool maria_make_accounts(struct data *of)
+{
+        return true;
+}
+uint32_t maria_number(void)
+{
+        return 0xbeef;
+}
+uint64_t data_now_ms(void)
+{
+        return 0;
+}
+void data_text(struct data *of, const char *format, ...)
+{
+}
+void data_event(struct data *of, const char *format, ...)
+{
+}
+
+static int enter_directory(void **state)
+{
+        return mkdtemp(d.settings.data) == NULL ? -1 : chdir(d.settings.data);
+}
+
+static int remove_directory(void **state)
+{
+        return files_empty(d.settings.data) != 0 ? -1 : rmdir(d.settings.data);
+}
+
+static bool is_empty_file(const char *path)
+{
+        struct stat st;
+
+        return stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0;
+}
+
+static void test_crash_markers(void **state)
+{
+        const uint8_t myisam[64] = {0xfe, 0x01, [3] = 9};
+
+        assert_int_equal(mkdir("shop", 0700), 0);
+        assert_int_equal(file_replace("shop/stock.frm", myisam, sizeof(myisam), 0600), 0);
+        assert_int_equal(maria_crash_before_start(&d), 0);
+        assert_true(is_empty_file(".haven/running-0123abcd"));
+        maria_crash_after_stop(&d);
+        assert_true(is_empty_file(".haven/stopped"));
+        maria_read_files(&d);
+        assert_false(m.unclean || maria_tables_crashed(&d.settings));
+
+        assert_int_equal(file_replace(".haven/running-89ef4567", "", 0, 0600), 0);
+        maria_read_files(&d);
+        assert_true(m.unclean);
+        assert_int_equal(maria_crash_before_start(&d), 0);
+        assert_true(is_empty_file(".haven/crashed") && maria_tables_crashed(&d.settings));
+
+        assert_true(maria_crash_announce(&d));
+        assert_string_equal(statement,
+                            "create or replace table mysql.haven_recovery (unused int primary key) "
+                            "engine = innodb comment = '0000beef0000beef'");
+        assert_string_equal(MARIA_RECOVERY_SQL,
+                            "ifnull((select table_comment from information_schema.tables "
+                            "where table_schema = 'mysql' and table_name = 'haven_recovery'), '')");
+        assert_false(maria_tables_crashed(&d.settings));
+}
+
+static void test_restored_marker(void **state)
+{
+        assert_int_equal(maria_crash_mark_restored(&d.settings), 0);
+        assert_true(is_empty_file(".haven/restored"));
+        assert_true(maria_crash_announce(&d));
+        assert_string_equal(statement,
+                            "create or replace table mysql.haven_recovery (unused int primary key) "
+                            "engine = innodb comment = 'restored-0000beef0000beef'");
+        assert_int_equal(access(".haven/restored", F_OK), -1);
+}
+
+static void test_redundant_marker(void **state)
+{
+        static const char path[] = ".haven/before/haven.redundant";
+        char text[128] = "";
+
+        (void)mkdir(".haven", 0700);
+        assert_int_equal(mkdir(".haven/before", 0700), 0);
+        maria_keep_mark_redundant(&d.settings);
+        assert_true(file_read(path, text, sizeof(text) - 1) > 0);
+        assert_string_equal(
+                text, "The primary had all transactions in this directory. The next full copy deletes it.\n");
+        assert_true(maria_keep_earlier(&d));
+        assert_int_equal(rename(path, ".haven/before/other"), 0); /* it was left for the copy to delete */
+        assert_true(maria_keep_earlier(&d));
+        assert_int_equal(access(".haven/before", F_OK), -1);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {cmocka_unit_test(test_crash_markers),
+                                           cmocka_unit_test(test_restored_marker),
+                                           cmocka_unit_test(test_redundant_marker)};
+
+        return cmocka_run_group_tests(tests, enter_directory, remove_directory);
+}

@@ -1,0 +1,211 @@
+/* Reading MariaDB's files without a server: binary logs and table definitions. */
+#include "resource/database/mariadb/replication/binlog.h"
+#include "resource/database/mariadb/directory.h"
+#include "resource/database/mariadb/table_scan.h"
+
+#include "base/file.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+enum {
+        QUERY = 2,
+        FORMAT = 15,
+        ROWS = 23,
+        GTID = 162,
+        GTID_LIST = 163,
+        ENCRYPTION = 164,
+        IN_USE = 1,
+        HEAD = 19
+};
+
+static char place[] = "/tmp/haven-binlog-XXXXXX";
+
+struct log {
+        uint8_t bytes[1024];
+        size_t size;
+};
+
+static int enter_place(void **state)
+{
+        return mkdtemp(place) == NULL ? -1 : chdir(place);
+}
+
+static int remove_place(void **state)
+{
+        return files_empty(place) != 0 ? -1 : rmdir(place);
+}
+
+/* Returns the offset of the event. */
+static off_t add_event(struct log *log, uint8_t type, uint8_t server, const void *body, size_t size)
+{
+        const uint8_t head[HEAD] = {[4] = type, [5] = server, [9] = (uint8_t)(HEAD + size)};
+        size_t at = log->size;
+
+        memcpy(log->bytes + at, head, HEAD);
+        memcpy(log->bytes + at + HEAD, body, size);
+        log->size += HEAD + size;
+        return (off_t)at;
+}
+
+static struct log new_log(uint8_t flags)
+{
+        struct log log = {.bytes = {0xfe, 'b', 'i', 'n'}, .size = 4};
+
+        log.bytes[add_event(&log, FORMAT, 1, "", 0) + 17] = flags;
+        return log;
+}
+
+/* Without a statement, the transaction changes rows. */
+static off_t add_transaction(struct log *log, uint8_t domain, uint8_t server, uint8_t sequence,
+                             const char *statement)
+{
+        const uint8_t gtid[13] = {[0] = sequence, [8] = domain};
+        char query[64] = {0};
+        off_t at = add_event(log, GTID, server, gtid, sizeof(gtid));
+
+        text_copy(query + 14, sizeof(query) - 14, statement == NULL ? "" : statement);
+        add_event(log, statement == NULL ? ROWS : QUERY, server, query, sizeof(query));
+        return at;
+}
+
+static const char *write_log(const struct log *log)
+{
+        assert_int_equal(file_replace("bin.000001", log->bytes, log->size, 0600), 0);
+        return "bin.000001";
+}
+
+static void test_end_of_log(void **state)
+{
+        struct binlog_end end;
+
+        for (int flags = 0; flags <= IN_USE; flags++) {
+                struct log log = new_log(flags);
+
+                add_transaction(&log, 0, 7, 5, NULL);
+                assert_int_equal(binlog_read_end(write_log(&log), &end), 0);
+                assert_int_equal(end.unclean, flags == IN_USE);
+                assert_true(gtid_set_ends_with(&end.end, (struct gtid){0, 7, 5}));
+                assert_false(gtid_set_ends_with(&end.end, (struct gtid){0, 8, 5}));
+                /* the rest cannot be read, and how it ended is known all the same */
+                add_event(&log, ENCRYPTION, 1, "", 0);
+                assert_int_equal(binlog_read_end(write_log(&log), &end), -EBADMSG);
+                assert_int_equal(end.unclean, flags == IN_USE);
+        }
+        /* an empty file is what a crash leaves */
+        assert_int_equal(binlog_read_end(write_log(&(struct log){0}), &end), -EBADMSG);
+        assert_true(end.unclean);
+        assert_int_equal(binlog_read_end("missing", &end), -ENOENT);
+        assert_true(end.unclean);
+}
+
+static void test_index(void **state)
+{
+        static const char entries[] = "/old/bin.000001\n./bin.000002\n";
+        char path[BINLOG_PATH];
+
+        assert_int_equal(binlog_newest("list.index", "/logs/bin", path), -ENOENT);
+        assert_int_equal(file_replace("list.index", entries, strlen(entries), 0600), 0);
+        assert_int_equal(binlog_newest("list.index", "/logs/bin", path), 0);
+        assert_string_equal(path, "/logs/bin.000002");
+}
+
+static void test_surplus(void **state)
+{
+        const uint8_t list[20] = {[0] = 1, [8] = 6, [12] = 4}; /* 0-6-4 */
+        struct log log = new_log(0);
+        struct binlog_surplus surplus;
+        struct binlog_end end;
+
+        add_event(&log, GTID_LIST, 1, list, sizeof(list));
+        off_t first = add_transaction(&log, 0, 7, 5, NULL);
+        off_t other_domain = add_transaction(&log, 1, 7, 1, NULL);
+        add_transaction(&log, 0, 7, 6, NULL);
+        off_t local = add_transaction(&log, 0, 9, 7, "FLUSH PRIVILEGES");
+        const char *path = write_log(&log);
+        const struct {
+                const char *history;
+                off_t from;
+                bool earlier, changes_data;
+        } cases[] = {
+                {"0-9-7,1-7-1", 0, false, false},     {"0-7-100, 1-7-1", local, false, false},
+                {"0-7-6", other_domain, false, true}, {"0-6-4,0-8-100", first, false, true},
+                {"0-6-3", first, true, true},         {"", first, true, true},
+        };
+
+        for (size_t i = 0; i < COUNT(cases); i++) {
+                assert_int_equal(binlog_find_surplus(path, cases[i].history, &surplus), 0);
+                assert_int_equal(surplus.from, cases[i].from);
+                assert_int_equal(surplus.earlier, cases[i].earlier);
+                assert_int_equal(surplus.changes_data, cases[i].changes_data);
+        }
+        surplus.from = local;
+        assert_int_equal(binlog_save_surplus(path, &surplus, "saved"), 0);
+        assert_int_equal(binlog_save_surplus(path, &surplus, "saved"), -EEXIST);
+        assert_int_equal(binlog_read_end("saved", &end), 0);
+        assert_true(end.end.n == 1 && gtid_set_ends_with(&end.end, (struct gtid){0, 9, 7}));
+}
+
+static void test_incomplete_last_event(void **state)
+{
+        struct log log = new_log(0);
+        off_t first = add_event(&log, ROWS, 1, "abc", 3), last = add_event(&log, ROWS, 1, "abc", 3);
+
+        assert_true(binlog_ends_at(write_log(&log), last, true));
+        assert_false(binlog_ends_at(write_log(&log), first, true));
+        log.size--;
+        assert_true(binlog_ends_at(write_log(&log), first, true));
+        assert_false(binlog_ends_at(write_log(&log), first, false));
+        assert_false(binlog_ends_at(write_log(&log), 1000, false));
+        assert_false(binlog_ends_at("missing", 4, false));
+}
+
+static void define_table(const char *path, uint8_t engine, uint8_t partition_engine)
+{
+        const uint8_t head[64] = {0xfe, 0x01, [3] = engine, [61] = partition_engine};
+
+        assert_int_equal(file_replace(path, head, sizeof(head), 0600), 0);
+}
+
+static void test_tables(void **state)
+{
+        enum { MEMORY = 6, MYISAM = 9, INNODB = 12, PARTITIONED = 20, ARIA = 42 };
+        struct maria_tables tables;
+        char names[200];
+
+        assert_int_equal(mkdir("mysql", 0700) | mkdir("my@002dshop", 0700), 0);
+        define_table("mysql/db.frm", ARIA, 0);
+        define_table("my@002dshop/orders.frm", INNODB, 0);
+        define_table("my@002dshop/years.frm", PARTITIONED, INNODB);
+        define_table("my@002dshop/months.frm", PARTITIONED, MYISAM);
+        assert_int_equal(maria_tables_find(".", &tables, names, sizeof(names)), 0);
+        assert_string_equal(names, "my-shop.months (MyISAM)");
+        define_table("my@002dshop/shopping_cart.frm", MEMORY, 0);
+        define_table("my@002dshop/sessions.frm", ARIA, 0);
+        assert_int_equal(maria_tables_find(".", &tables, names, 64), 0);
+        assert_true(tables.on_disk == 2 && tables.in_memory == 1);
+        assert_non_null(strstr(names, ") and 2 more"));
+        assert_int_equal(maria_tables_find("missing", &tables, names, sizeof(names)), -ENOENT);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_end_of_log), cmocka_unit_test(test_index),
+                cmocka_unit_test(test_surplus),    cmocka_unit_test(test_incomplete_last_event),
+                cmocka_unit_test(test_tables),
+        };
+
+        return cmocka_run_group_tests(tests, enter_place, remove_place);
+}

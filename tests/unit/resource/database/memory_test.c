@@ -1,0 +1,133 @@
+/* K7: a copy proves itself by a mark beside the data and a memory that lies elsewhere. */
+#include "resource/database/persistent_state.h"
+
+#include "base/text.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+static char place[] = "/tmp/haven-memory-XXXXXX";
+static struct data_settings s;
+
+static int begin(void **state)
+{
+        if (mkdtemp(place) == NULL)
+                return -1;
+        s = (struct data_settings){
+                .cluster = "lab", .group = "g", .resource = "r", .node[0] = {.name = "alpha"}};
+        text_format(s.data, sizeof(s.data), "%s/data", place);
+        text_format(s.memory, sizeof(s.memory), "%s/memory", place);
+        return mkdir(s.data, 0700);
+}
+
+static int end(void **state)
+{
+        char mark[DATA_PATH + 16];
+
+        text_format(mark, sizeof(mark), "%s/%s", s.data, DATA_MARK_FILE);
+        unlink(mark);
+        unlink(s.memory);
+        rmdir(s.data);
+        return rmdir(place);
+}
+
+static void test_life_of_a_copy(void **state)
+{
+        struct data_want want = {.epoch = {3, 4}, .serial = 5};
+        struct data_memory m, older;
+
+        assert_int_equal(data_memory_load(&s, &m), 0);
+        assert_false(data_memory_knows(&m));
+        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_FOUND);
+
+        assert_int_equal(data_mark_write(&s, &m, &want), 0);
+        assert_int_equal(data_memory_load(&s, &m), 0);
+        assert_int_equal(m.serial, 5);
+        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_MARKED);
+
+        /* `haven init` has deleted the memory: this may be a backup. */
+        assert_int_equal(data_mark_judge(&s, &(struct data_memory){0}), DATA_COPY_FOUND);
+
+        /* A directory that was put back: the memory is newer than its mark. */
+        older = m;
+        older.serial = 6;
+        assert_int_equal(data_mark_judge(&s, &older), DATA_COPY_STALE);
+        older.epoch.n = 3; /* of the epoch before: the mark is newer, as after a crash between the two */
+        assert_int_equal(data_mark_judge(&s, &older), DATA_COPY_MARKED);
+
+        /* What another node's directory bears says nothing of ours. */
+        text_copy(s.node[0].name, sizeof(s.node[0].name), "beta");
+        assert_int_equal(data_mark_judge(&s, &(struct data_memory){0}), DATA_COPY_STALE);
+        assert_int_equal(data_memory_load(&s, &older), -EBADMSG);
+        text_copy(s.node[0].name, sizeof(s.node[0].name), "alpha");
+
+        assert_int_equal(data_mark_void(&s, &m), 0);
+        assert_int_equal(data_memory_load(&s, &m), 0);
+        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_STALE);
+        want.serial = 7;
+        assert_int_equal(data_mark_write(&s, &m, &want), 0);
+        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_MARKED);
+}
+
+static void test_damaged(void **state)
+{
+        struct data_memory m;
+        FILE *file = fopen(s.memory, "w");
+
+        assert_non_null(file);
+        fputs("{\"cluster\"", file);
+        fclose(file);
+        assert_int_equal(data_memory_load(&s, &m), -EBADMSG);
+}
+
+/* The file names the database anew: what this node remembers of its data tells how it is called. */
+static void test_another_name(void **state)
+{
+        char directory[DATA_PATH], name[DATA_NAME];
+        struct data_settings called = s, other = s;
+        struct data_memory m = {0};
+
+        text_format(directory, sizeof(directory), "%s/g.main", place);
+        assert_int_equal(mkdir(directory, 0700), 0);
+        text_copy(called.resource, sizeof(called.resource), "main");
+        text_format(called.memory, sizeof(called.memory), "%s/memory", directory);
+        assert_int_equal(data_memory_save(&called, &m), 0);
+
+        data_memory_find(&s, place, name);
+        assert_string_equal(name, "main");
+        text_copy(other.data, sizeof(other.data), "/srv/another");
+        data_memory_find(&other, place, name);
+        assert_string_equal(name, "");
+        other = s;
+        text_copy(other.group, sizeof(other.group), "another");
+        data_memory_find(&other, place, name);
+        assert_string_equal(name, "");
+
+        unlink(called.memory);
+        assert_int_equal(mkfifo(called.memory, 0600), 0);
+        data_memory_find(&s, place, name);
+        assert_string_equal(name, "");
+        unlink(called.memory);
+        rmdir(directory);
+        data_memory_find(&s, "/nonexistent", name);
+        assert_string_equal(name, "");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {cmocka_unit_test(test_life_of_a_copy),
+                                           cmocka_unit_test(test_damaged),
+                                           cmocka_unit_test(test_another_name)};
+
+        return cmocka_run_group_tests(tests, begin, end);
+}

@@ -1,0 +1,89 @@
+/* The file that records a pause of replay. Later releases must read these samples, so they never change. */
+#include "resource/database/operation.h"
+
+#include "base/file.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define PAUSED      "1 1 3.7 4102444800 "
+#define ENDED_EARLY "0 1 3.7 4102444800 the primary failed or changed"
+#define REPORTED    "0 0 3.7 4102444800 the primary failed or changed"
+
+static char directory[] = "/tmp/haven-pause-XXXXXX";
+static struct data d = {.settings = {.memory = "./memory", .group = "shop", .node[0] = {.name = "beta"}},
+                        .want = {.goal = DATA_FOLLOW, .owner = 1}};
+
+void data_text(struct data *of, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(of->is.text, sizeof(of->is.text), format, args);
+        va_end(args);
+}
+uint64_t data_now_ms(void)
+{
+        return 0;
+}
+
+void data_event(struct data *of, const char *format, ...)
+{
+}
+void data_warn(struct data *of, enum data_warning kind, const char *text)
+{
+}
+
+static int enter_directory(void **state)
+{
+        return mkdtemp(directory) == NULL ? -1 : chdir(directory);
+}
+
+static int remove_directory(void **state)
+{
+        return unlink("pause") == -1 ? -1 : rmdir(directory);
+}
+
+static void assert_recorded(const char *expected)
+{
+        char text[128] = "";
+
+        assert_true(file_read("pause", text, sizeof(text) - 1) > 0);
+        assert_string_equal(text, expected);
+}
+
+static void test_a_recorded_pause_continues_until_the_primary_changes(void **state)
+{
+        assert_int_equal(file_replace("pause", PAUSED, strlen(PAUSED), 0600), 0);
+        assert_int_equal(data_epoch_parse("3.7", &d.want.epoch), 0);
+        data_pause_look(&d, DATA_REPLAY_PAUSED);
+        data_pause_after_step(&d, DATA_DONE);
+        assert_true(data_pause_holds());
+        assert_non_null(strstr(d.is.text,
+                               sizeof(time_t) > 4 ? "until 2100-01-01 00:00:00 UTC" : "replay is paused;"));
+
+        assert_int_equal(data_epoch_parse("3.8", &d.want.epoch), 0);
+        data_pause_look(&d, DATA_REPLAY_OTHER);
+        assert_recorded(ENDED_EARLY);
+        assert_false(data_pause_end(&d));
+        assert_recorded(REPORTED);
+
+        data_pause_look(&d, DATA_REPLAY_PAUSED);
+        assert_recorded("1 0 3.8 0 ");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_a_recorded_pause_continues_until_the_primary_changes)};
+
+        return cmocka_run_group_tests(tests, enter_directory, remove_directory);
+}

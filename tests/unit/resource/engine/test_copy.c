@@ -1,0 +1,289 @@
+/* test_copy.c - a database of which each node has a copy, as its group sees it; fake_data.c is the server. */
+#include "stage.h"
+
+#include "base/text.h"
+#include "cluster/cluster.h"
+#include "resource/types/database/database.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct engine_epoch first = {3, 7}, second = {3, 8};
+
+/* As the cluster says it of a group with one node. */
+static struct cluster_copies wish = {.revision = 5,
+                                     .current = 1,
+                                     .epoch = {3, 7},
+                                     .serial = 1,
+                                     .mark = true,
+                                     .follow = NODE_NONE,
+                                     .wait = 0};
+
+static void add_database(struct stage *s)
+{
+        struct config_resource *r = &s->resource[s->group.resource_count++];
+
+        r->kind = RESOURCE_POSTGRESQL;
+        text_copy(r->name, sizeof(r->name), "main");
+        text_copy(r->database.data, sizeof(r->database.data), s->directory);
+        text_copy(r->database.user, sizeof(r->database.user), "postgres");
+        r->start_timeout = r->stop_timeout = span_s(10);
+}
+
+static void open_stage(struct stage *s)
+{
+        stage_init(s, true);
+        s->group.node_count = s->node.address_count = 1;
+        assert_int_equal(ip_parse("10.0.0.1", &s->node.address[0]), 0);
+        add_database(s);
+        fake_log[0] = '\0';
+}
+
+static void begin(struct stage *s)
+{
+        stage_open(s);
+        engine_copies(s->engine, 0, &wish, false);
+}
+
+static bool follows(struct stage *s)
+{
+        const struct copy_view *v = engine_copy(s->engine, 0);
+
+        return v->heard && v->is.role == DATA_ROLE_FOLLOWER && v->is.order != 0;
+}
+
+static void lead(struct stage *s)
+{
+        begin(s);
+        engine_start(s->engine, 0, first, ENGINE_ALL, false);
+        stage_await(s, ENGINE_STARTED);
+}
+
+static void end(struct stage *s)
+{
+        engine_stop(s->engine, 0);
+        stage_await(s, ENGINE_STOPPED);
+        stage_done(s);
+}
+
+static void it_follows_until_it_is_started_and_after_it_was_stopped(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_address(&s, "10.0.0.111/24");
+        begin(&s);
+        stage_until(&s, follows);
+        assert_false(stage_flagged(&s, "server"));
+        engine_start(s.engine, 0, first, ENGINE_ALL, false);
+        stage_await(&s, ENGINE_STARTED);
+        assert_string_equal(stage_read(&s, "server"), "3.7");
+        assert_int_equal(engine_copy(s.engine, 0)->revision, wish.revision);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_RELEASED);
+        assert_false(stage_flagged(&s, "server"));
+        stage_await(&s, ENGINE_STOPPED);
+        assert_true(follows(&s));
+        stage_done(&s);
+}
+
+static void its_address_stays_until_it_has_stopped(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_address(&s, "10.0.0.111/24");
+        lead(&s);
+        stage_flag(&s, "deaf");
+        engine_stop(s.engine, 0);
+        assert_string_equal(fake_log, "take");
+        stage_unflag(&s, "deaf");
+        stage_await(&s, ENGINE_STOPPED);
+        assert_string_equal(fake_log, "take, release");
+        stage_done(&s);
+}
+
+static void an_address_does_not_wait_for_it_when_the_lease_is_over(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_address(&s, "10.0.0.111/24");
+        lead(&s);
+        stage_flag(&s, "deaf");
+        engine_lease(s.engine, instant_now());
+        engine_stop(s.engine, 0);
+        assert_non_null(strstr(fake_log, "release"));
+        stage_unflag(&s, "deaf");
+        stage_await(&s, ENGINE_STOPPED);
+        stage_done(&s);
+}
+
+static void a_crash_ends_its_epoch_and_is_not_mended_in_place(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        lead(&s);
+        stage_flag(&s, "crash");
+        stage_await(&s, ENGINE_ENDED);
+        assert_int_equal(stage_reported(&s, ENGINE_BROKEN), 0);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        engine_start(s.engine, 0, first, ENGINE_ALL, false);
+        stage_await(&s, ENGINE_ENDED); /* at once: that epoch is over */
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        engine_start(s.engine, 0, second, ENGINE_ALL, false);
+        stage_await(&s, ENGINE_STARTED);
+        assert_string_equal(stage_read(&s, "server"), "3.8");
+        end(&s);
+}
+
+static void one_that_does_not_come_to_lead_blames_nobody(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        s.resource[0].start_timeout = span_ms(300);
+        stage_flag(&s, "slow");
+        begin(&s);
+        engine_start(s.engine, 0, first, ENGINE_ALL, false);
+        const char *text = stage_await(&s, ENGINE_ENDED);
+        assert_non_null(strstr(text, "did not become the primary within start-timeout"));
+        assert_int_equal(stage_reported(&s, ENGINE_START_FAILED), 0);
+        end(&s);
+}
+
+/* Another haven-data has taken it over. */
+static bool is_kept_again(struct stage *s)
+{
+        return !stage_flagged(s, "exit") && engine_copy(s->engine, 0)->is.role == DATA_ROLE_LEADER;
+}
+
+static void it_outlives_who_keeps_it(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        lead(&s);
+        stage_flag(&s, "exit");
+        stage_until(&s, is_kept_again);
+        assert_string_equal(stage_log(&s), "lead 3.7 waiting for 0");
+        stage_close(&s); /* and the core */
+        s.seen = s.count = 0;
+        begin(&s);
+        engine_adopt(s.engine, 0, first);
+        stage_await(&s, ENGINE_STARTED);
+        assert_string_equal(stage_log(&s), "lead 3.7 waiting for 0");
+        end(&s);
+}
+
+static bool left;
+
+static void on_left(void *user)
+{
+        (void)user;
+        left = true;
+}
+
+static bool has_left(struct stage *s)
+{
+        (void)s;
+        return left;
+}
+
+static void a_node_that_leaves_stops_it_in_good_order(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        begin(&s);
+        stage_until(&s, follows);
+        left = false;
+        assert_true(engine_withdraw(s.engine, on_left, NULL));
+        stage_until(&s, has_left);
+        stage_done(&s);
+}
+
+static void a_node_that_is_none_of_the_group_s_has_nothing_of_it(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_open(&s);
+        engine_copies(s.engine, 0, NULL, false);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        assert_false(engine_copy(s.engine, 0)->heard);
+        stage_done(&s);
+}
+
+static bool has_heard_of_the_owner(struct stage *s)
+{
+        return engine_copy(s->engine, 0)->revision == 6;
+}
+
+static bool serves_from_before(struct stage *s)
+{
+        const struct copy_view *v = engine_copy(s->engine, 0);
+
+        return v->heard && v->is.role == DATA_ROLE_LEADER && v->is.order != 0;
+}
+
+/* Nobody waits for one that serves on; but once another node has the group, its writes would be lost. */
+static void one_from_before_serves_until_the_group_has_an_owner(void **state)
+{
+        static struct stage s;
+        static struct config_node node[2];
+        struct cluster_copies none = {.revision = 5, .follow = NODE_NONE},
+                              owned = {.revision = 6, .follow = 1};
+
+        open_stage(&s);
+        node[0] = node[1] = s.node;
+        text_copy(node[1].name, sizeof(node[1].name), "beta");
+        s.config.node = node;
+        s.config.node_count = s.group.node_count = 2;
+        s.group.node[1] = 1;
+        stage_flag(&s, "before");
+        stage_flag(&s, "deaf");
+        stage_flag(&s, "slow");
+        stage_open(&s);
+        engine_copies(s.engine, 0, &none, false);
+        stage_until(&s, serves_from_before);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        assert_true(stage_flagged(&s, "before"));
+
+        engine_start(s.engine, 0, first, ENGINE_ALL, false);
+        engine_copies(s.engine, 0, &owned, false);
+        engine_stop(s.engine, 0);
+        size_t stopped = stage_reported(&s, ENGINE_STOPPED);
+        stage_until(&s, has_heard_of_the_owner);
+        assert_int_equal(stage_reported(&s, ENGINE_STOPPED), stopped);
+        stage_unflag(&s, "deaf");
+        stage_await(&s, ENGINE_STOPPED);
+        assert_false(stage_flagged(&s, "before"));
+        stage_done(&s);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test_teardown(it_follows_until_it_is_started_and_after_it_was_stopped,
+                                          stage_clear),
+                cmocka_unit_test_teardown(its_address_stays_until_it_has_stopped, stage_clear),
+                cmocka_unit_test_teardown(an_address_does_not_wait_for_it_when_the_lease_is_over,
+                                          stage_clear),
+                cmocka_unit_test_teardown(a_crash_ends_its_epoch_and_is_not_mended_in_place, stage_clear),
+                cmocka_unit_test_teardown(one_that_does_not_come_to_lead_blames_nobody, stage_clear),
+                cmocka_unit_test_teardown(it_outlives_who_keeps_it, stage_clear),
+                cmocka_unit_test_teardown(a_node_that_leaves_stops_it_in_good_order, stage_clear),
+                cmocka_unit_test_teardown(a_node_that_is_none_of_the_group_s_has_nothing_of_it, stage_clear),
+                cmocka_unit_test_teardown(one_from_before_serves_until_the_group_has_an_owner, stage_clear),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,184 @@
+/* Owners, security attributes, file flags, symbolic links, and notices about skipped paths. */
+#include "scene.h"
+
+#include "base/text.h"
+#include "resource/mirror/fs/attributes.h"
+
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define LABEL "security.NTACL"
+
+static const char *path_of(int node, const char *name)
+{
+        static char path[512];
+
+        text_format(path, sizeof(path), "%s/%s", p.node[node].path, name);
+        return path;
+}
+
+static bool is_labeled(int node, const char *name)
+{
+        return getxattr(path_of(node, name), LABEL, NULL, 0) == 3;
+}
+
+static void security_attributes_are_reported_or_replicated(void **state)
+{
+        if (setxattr(path_of(0, "a/x"), LABEL, "acl", 3, 0) == -1)
+                skip();
+        assert_int_equal(setxattr(path_of(0, "b"), LABEL, "acl", 3, 0), 0);
+        play_level(&p);
+        assert_true(attributes_any_reported());
+        assert_false(is_labeled(1, "a/x"));
+
+        attributes_set_mode(MIRROR_SECURITY_REPLICATE);
+        p.same = true;
+        play_lead(&p, 0);
+        play_level(&p);
+        assert_true(is_labeled(1, "a/x") && is_labeled(1, "b"));
+        assert_int_equal(removexattr(path_of(0, "b"), LABEL), 0);
+        play_level(&p);
+        assert_false(is_labeled(1, "b"));
+        assert_false(is_aside(1, "one"));
+        attributes_set_mode(MIRROR_SECURITY_REPORT);
+}
+
+static void an_earlier_release_gets_no_security_attributes(void **state)
+{
+        uint8_t extra[] = "security.selinux\0\0\1xuser.a\0\0\2yz";
+        struct item is = {.kind = ITEM_FILE, .extra = extra, .extra_size = sizeof(extra) - 1}, stripped;
+
+        assert_int_equal(attributes_strip(&is, &stripped), 0);
+        assert_int_equal(stripped.extra_size, 11);
+        assert_memory_equal(stripped.extra, "user.a\0\0\2yz", 11);
+        item_done(&stripped);
+}
+
+/* A recorded SAY_OWNER message: user 4242 is called daemon. */
+static void ids_are_translated_in_owners_and_acls(void **state)
+{
+        static const uint8_t message[] = {0, 0, 0, 0x10, 0x92, 0, 6, 'd', 'a', 'e', 'm', 'o', 'n'};
+        uint8_t acl[] = "system.posix_acl_access\0\0\24\2\0\0\0\2\0\4\0\x92\x10\0\0\10\0\4\0\x92\x10\0\0";
+        struct item is = {
+                .kind = ITEM_FILE, .uid = 4242, .gid = 4242, .extra = acl, .extra_size = sizeof(acl) - 1};
+        struct reader r;
+        const struct passwd *daemon = getpwnam("daemon");
+        struct manifest *m = p.node[2].m.manifest;
+        struct owners o = {0};
+
+        assert_non_null(daemon);
+        owners_begin(&o, m, true);
+        reader_init(&r, message, sizeof(message));
+        owners_hear(&o, &r);
+        owners_translate(&o, &is);
+        assert_int_equal(is.uid, daemon->pw_uid);
+        assert_int_equal(is.gid, 4242);
+        assert_int_equal(acl[34] | acl[35] << 8, daemon->pw_uid);
+        assert_int_equal(acl[42] | acl[43] << 8, 4242);
+        assert_true(owners_review(&o, m, false, false));
+        assert_false(owners_review(&o, m, true, true));
+        owners_begin(&o, m, false);
+        assert_true(owners_review(&o, m, false, false));
+        owners_end(&o);
+}
+
+static void an_immutable_file_does_not_stop_replication(void **state)
+{
+        char command[600];
+
+        text_format(command, sizeof(command), "chattr +i %s 2>/dev/null", path_of(1, "a/x"));
+        if (system(command) != 0)
+                skip();
+        sh(1, "chattr +i b");
+        sh(0, "echo changed >a/x; rm b/y");
+        play_level(&p);
+        play_level(&p);
+        sh(1, "grep -q changed a/x; test ! -e b/y");
+}
+
+static void a_link_may_be_older_than_1970(void **state)
+{
+        sh(0, "ln -s a/x old; touch -h -d @-1000.5 old");
+        play_level(&p);
+        sh(1, "test $(stat -c %.1Y old) = -1000.5");
+}
+
+static void a_link_follows_its_target_after_chown(void **state)
+{
+        struct stat link, file;
+
+        sh(0,
+           "mkdir -p releases/2; for i in $(seq 50); do echo $i >releases/2/$i; done; ln -s ../releases/2 a/current; sleep 0.05; chown -R 1 releases");
+        play_level(&p);
+        assert_int_equal(lstat(path_of(2, "a/current"), &link), 0);
+        for (int i = 1; i <= 50; i++) {
+                char name[32];
+                text_format(name, sizeof(name), "releases/2/%d", i);
+                assert_int_equal(lstat(path_of(2, name), &file), 0);
+                assert_true(item_time(&file.st_ctim) <= item_time(&link.st_ctim));
+        }
+}
+
+static void an_uploaded_file_does_not_make_a_database(void **state)
+{
+        sh(0,
+           "echo 15 >a/PG_VERSION; echo x >a/ibdata1; touch a/mysql a/base a/global PG_VERSION; echo picture >a/b.jpg");
+        play_level(&p);
+        sh(1, "test -e a/x; test -e a/b.jpg; test -e a/ibdata1");
+}
+
+static void a_socket_does_not_replace_another_notice(void **state)
+{
+        sh(0, "mkdir -p db/mysql; touch db/ibdata1; mkfifo a/control z");
+        play_level(&p);
+        assert_non_null(strstr(p.node[0].lead.look.left, "db is a database"));
+}
+
+static void an_overlong_path_is_named(void **state)
+{
+        sh(0, "n=$(printf %0250d 0); mkdir -p $(for i in $(seq 17); do printf $n/; done)");
+        play_level(&p);
+        assert_non_null(strstr(p.node[0].lead.look.left, "has a path of more than 4095 bytes"));
+}
+
+/* The first attribute leaves space for the name of the second and for 0 to 4 bytes of its 3-byte value. */
+static void an_attribute_that_does_not_fit_is_omitted(void **state)
+{
+        static const char value[ITEM_EXTRA];
+        const size_t header = sizeof("user.a") + 2;
+        int fd = memfd_create("attributes", MFD_CLOEXEC);
+
+        if (fsetxattr(fd, "user.b", value, 3, 0) == -1)
+                skip(); /* tmpfs has user attributes since Linux 6.6 */
+        for (size_t space = 0; space <= 4; space++) {
+                size_t first = ITEM_EXTRA - 2 * header - space, size;
+                uint8_t *extra;
+                assert_int_equal(fsetxattr(fd, "user.a", value, first, 0), 0);
+                assert_int_equal(tree_extra(fd, &extra, &size), 0);
+                assert_int_equal(size, header + first + (space >= 3 ? header + 3 : 0));
+                free(extra);
+        }
+        close(fd);
+}
+
+int main(int argc, char **argv)
+{
+        const struct CMUnitTest tests[] = {
+                TEST(security_attributes_are_reported_or_replicated),
+                cmocka_unit_test(an_earlier_release_gets_no_security_attributes),
+                cmocka_unit_test(an_attribute_that_does_not_fit_is_omitted),
+                TEST(ids_are_translated_in_owners_and_acls),
+                TEST(an_immutable_file_does_not_stop_replication),
+                TEST(a_link_may_be_older_than_1970),
+                TEST(a_link_follows_its_target_after_chown),
+                TEST(an_uploaded_file_does_not_make_a_database),
+                TEST(a_socket_does_not_replace_another_notice),
+                TEST(an_overlong_path_is_named),
+        };
+
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+}

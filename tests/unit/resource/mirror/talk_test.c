@@ -1,0 +1,98 @@
+/* What the core and haven-mirror say to each other arrives as it was meant, and nothing else does. */
+#include "resource/mirror/ipc.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static char text[MIRROR_TALK_MAX];
+
+static void what_is_said_is_heard(void **state)
+{
+        struct mirror_settings s = {.cluster = "shop",
+                                    .node = "alpha",
+                                    .path = "/srv/www",
+                                    .name = "shop web /srv/www",
+                                    .manifest = "/var/lib/haven-data/mirror.web",
+                                    .address = "10.0.0.1",
+                                    .port = 6694,
+                                    .secret = "00ff",
+                                    .options = {.exclude = "*.log\n/cache/\n",
+                                                .scrub_ms = 1,
+                                                .scrub_rate = 2,
+                                                .keep_deleted_ms = 3,
+                                                .keep_deleted_size = 4,
+                                                .on_change = "/bin/true\n",
+                                                .on_change_delay_ms = 5,
+                                                .owners = MIRROR_OWNERS_NAME,
+                                                .security_attributes = MIRROR_SECURITY_REPLICATE}};
+        struct mirror_settings s2 = {0};
+        struct mirror_want w = {.goal = MIRROR_FOLLOW,
+                                .epoch = "7.129",
+                                .owner = "10.0.0.2",
+                                .settle_ms = 10000,
+                                .heir = "beta",
+                                .rate = 2 << 20,
+                                .others = "beta gamma ",
+                                .order = 31},
+                           w2 = {0};
+        struct mirror_said is = {
+                .role = MIRROR_LEADS,
+                .order = 31,
+                .mark = MIRROR_COPY,
+                .line = 1ULL << 40,
+                .version = 12,
+                .opened = 1ULL << 40,
+                .reboot = {.damaged = true, .unpublished = true},
+                .handover = {.line = 7, .version = MIRROR_UNPUBLISHED, .heir = true, .all = true},
+                .connected = true,
+                .sent_ms = 99,
+                .idle_ms = -1,
+                .chosen = true,
+                .behind_ms = -1,
+                .text = "looks",
+                .lacks = "a/b: too long",
+                .count = 1,
+                .receiver = {{.node = "beta", .unfinished = 3, .behind_ms = -1}}};
+        struct mirror_said is2 = {0};
+
+        assert_true(mirror_settings_read(text, mirror_settings_write(&s, text, sizeof(text)), &s2));
+        assert_memory_equal(&s, &s2, sizeof(s));
+        assert_true(mirror_want_read(text, mirror_want_write(&w, text, sizeof(text)), &w2));
+        assert_memory_equal(&w, &w2, sizeof(w));
+        assert_true(mirror_said_read(text, mirror_said_write(&is, text, sizeof(text)), &is2));
+        assert_memory_equal(&is, &is2, sizeof(is));
+}
+
+static void anything_else_is_refused(void **state)
+{
+        static const char *const wrong[] = {
+                "",
+                "{}",
+                "[]",
+                "{\"want\": \"steal\", \"epoch\": \"\", \"owner\": \"\"}",
+                "{\"role\": \"leads\", \"mark\": \"none at all\", \"text\": \"\"}",
+                "{\"settings\": {\"path\": \"relative\"}}"};
+        struct mirror_settings s;
+        struct mirror_want w;
+        struct mirror_said is;
+
+        for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+                assert_false(mirror_settings_read(wrong[i], strlen(wrong[i]), &s));
+                assert_false(mirror_want_read(wrong[i], strlen(wrong[i]), &w));
+                assert_false(mirror_said_read(wrong[i], strlen(wrong[i]), &is));
+        }
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(what_is_said_is_heard),
+                cmocka_unit_test(anything_else_is_refused),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,436 @@
+/* Users who write to the mirrored directory gain nothing from haven's privileges, and the messages of restores and greetings keep their
+ * recorded format. */
+#include "scene.h"
+
+#include "base/text.h"
+#include "resource/mirror/trash/requests.h"
+#include "resource/mirror/trash/restore_entry.h"
+#include "resource/mirror/trash/trash.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <pwd.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define GENERATION "2023-11-14_22.13.0"
+#define TRASH      "../.haven/${PWD##*/}/deleted"
+#define NO_HASH    "00000000000000000000000000000000"
+/* Each sample is the tag of a message, and its content. These have owner 1234:2345, and were modified at 1700000000. */
+#define OWNER_IDS "000004d200000929"
+#define MODIFIED                                                                                             \
+        "17979cfe362a0000"                                                                                   \
+        "0000000000000000" NO_HASH
+#define FILE_ITEM                                                                                            \
+        "02"                                                                                                 \
+        "02"                                                                                                 \
+        "000001a0" OWNER_IDS "0000000000000003" MODIFIED "0000"
+#define DIRECTORY_ITEM                                                                                       \
+        "02"                                                                                                 \
+        "01"                                                                                                 \
+        "000001ff" OWNER_IDS "0000000000000000" MODIFIED "0000"
+#define LINK_ITEM                                                                                            \
+        "02"                                                                                                 \
+        "03"                                                                                                 \
+        "000001ff" OWNER_IDS "0000000000000000" MODIFIED "000178"
+#define FILE_BYTES                                                                                           \
+        "03"                                                                                                 \
+        "0000000000000000"                                                                                   \
+        "68690a"
+#define DONE         "0400000000"
+#define DONE_MISSING "0400000002"
+#define OLD_HELLO                                                                                            \
+        "01"                                                                                                 \
+        "0462657461"                                                                                         \
+        "03372e31"                                                                                           \
+        "0000000000000009"
+#define OLD_WELCOME                                                                                          \
+        "03"                                                                                                 \
+        "0000000000000009"                                                                                   \
+        "0000000000000002" NO_HASH NO_HASH "0000"                                                            \
+        "01"                                                                                                 \
+        "0000000000000000"
+
+/* The file a/f as version 3 of timeline 9. Later releases add one byte. */
+#define OLD_ENTRY                                                                                            \
+        "07"                                                                                                 \
+        "000161"                                                                                             \
+        "000166"                                                                                             \
+        "02"                                                                                                 \
+        "000001a0" OWNER_IDS "0000000000000003" MODIFIED "0000"                                              \
+        "0000000000000009"                                                                                   \
+        "0000000000000003"                                                                                   \
+        "0000000000000002"                                                                                   \
+        "0000000000000001"                                                                                   \
+        "17979cfe362a0001"
+
+static struct wire *sender, *receiver;
+static const struct wire_secret secret;
+static const char *intruder; /* takes the name of the next directory or link that is created */
+
+static int after_creation(long result, int at, const char *name)
+{
+        if (result == 0 && intruder)
+                assert_int_equal(renameat2(at, intruder, at, name, RENAME_EXCHANGE), 0);
+        intruder = NULL;
+        return (int)result;
+}
+
+int mkdirat(int fd, const char *path, mode_t mode)
+{
+        return after_creation(syscall(SYS_mkdirat, fd, path, mode), fd, path);
+}
+
+int symlinkat(const char *from, int tofd, const char *to)
+{
+        return after_creation(syscall(SYS_symlinkat, from, tofd, to), tofd, to);
+}
+
+static void *answer(void *fd)
+{
+        size_t which;
+
+        receiver = wire_answer(*(int *)fd, &secret, 1, &which);
+        return NULL;
+}
+
+static int connect_wires(void **state)
+{
+        pthread_t thread;
+        int ends[2];
+
+        if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == -1 ||
+            pthread_create(&thread, NULL, answer, &ends[1]) != 0)
+                return -1;
+        sender = wire_call(ends[0], secret.bytes, 0);
+        pthread_join(thread, NULL);
+        return sender && receiver ? 0 : -1;
+}
+
+static int close_wires(void **state)
+{
+        wire_close(sender);
+        wire_close(receiver);
+        return 0;
+}
+
+static void send_sample(const char *hex)
+{
+        uint8_t bytes[256];
+        size_t n = 0;
+
+        assert_int_equal(sodium_hex2bin(bytes, sizeof(bytes), hex, strlen(hex), NULL, &n, NULL), 0);
+        put_bytes(wire_begin(sender, bytes[0], n), bytes + 1, n - 1);
+        wire_end(sender);
+        assert_int_equal(wire_flush(sender), 0);
+}
+
+/* Returns the message, which has not been read yet. */
+static struct reader expect_sample(const char *sample)
+{
+        struct reader message;
+        char hex[512];
+        uint8_t tag;
+
+        assert_int_equal(wire_flush(sender), 0);
+        assert_int_equal(wire_next(receiver, &tag, &message), 0);
+        struct reader copy = message;
+        size_t n = reader_left(&copy);
+        text_format(hex, sizeof(hex), "%02x", tag);
+        sodium_bin2hex(hex + 2, sizeof(hex) - 2, get_bytes(&copy, n), n);
+        assert_string_equal(hex, sample);
+        return message;
+}
+
+static int restore(const char *item, const char *bytes, const char *path, struct restored_file *ret_file)
+{
+        struct mirror *m = &p.node[0].m;
+
+        send_sample(item);
+        if (bytes)
+                send_sample(bytes);
+        send_sample(DONE);
+        return restore_receive(m, &m->tree, receiver, &(struct owners){0}, path, ret_file,
+                               (char[RESTORE_WHY]){""});
+}
+
+static struct stat status(const char *path)
+{
+        struct stat st;
+
+        assert_int_equal(fstatat(p.node[0].m.tree.root, path, &st, AT_SYMLINK_NOFOLLOW), 0);
+        return st;
+}
+
+static void greetings_keep_their_format(void **state)
+{
+        struct say_hello hello = {.node = "beta",
+                                  .epoch = "7.1",
+                                  .newest = 9,
+                                  .features = SAY_KNOWS_OWNERS | SAY_TAKES_SECURITY};
+        struct say_welcome welcome = {.line = 9, .floor = 2, .cuts = true, .exclude = "*.o\n"};
+
+        say_hello(sender, &hello);
+        say_welcome(sender, &welcome);
+        say_owner(sender, &(struct identity){.is_group = true, .id = 2345, .name = "www"});
+        hello.features = 0;
+        welcome.exclude[0] = '\0';
+        struct reader r = expect_sample(OLD_HELLO "00000005");
+        hear_hello(&r, &hello);
+        assert_true(!r.failed && hello.features == (SAY_KNOWS_OWNERS | SAY_TAKES_SECURITY));
+        r = expect_sample(OLD_WELCOME "00042a2e6f0a");
+        hear_welcome(&r, &welcome);
+        assert_true(!r.failed && strcmp(welcome.exclude, "*.o\n") == 0);
+        expect_sample("1501000009290003777777");
+
+        send_sample(OLD_HELLO);
+        r = expect_sample(OLD_HELLO);
+        hear_hello(&r, &hello);
+        assert_true(!r.failed && hello.features == 0);
+        send_sample(OLD_WELCOME);
+        r = expect_sample(OLD_WELCOME);
+        hear_welcome(&r, &welcome);
+        assert_true(!r.failed && !welcome.exclude[0]);
+}
+
+static void check_entry(const char *sample, bool replaced)
+{
+        struct reader r = expect_sample(sample);
+        struct wanted w = {.replaced = !replaced};
+
+        hear_entry(&r, &w);
+        assert_false(r.failed);
+        assert_string_equal(w.name, "f");
+        assert_int_equal(w.order, 1700000000000000001);
+        assert_int_equal(w.replaced, replaced);
+        item_done(&w.is);
+}
+
+static void entries_keep_their_format(void **state)
+{
+        const struct row r = {.name = (char *)"f",
+                              .is = {.kind = ITEM_FILE,
+                                     .mode = 0640,
+                                     .uid = 1234,
+                                     .gid = 2345,
+                                     .size = 3,
+                                     .mtime = 1700000000000000000},
+                              .ctime = 1700000000000000001,
+                              .stamp = {.line = 9, .version = 3},
+                              .born = 2,
+                              .first = 1};
+
+        say_entry(sender, "a", &r, true);
+        check_entry(OLD_ENTRY "01", true);
+        say_entry(sender, "a", &r, false);
+        check_entry(OLD_ENTRY "00", false);
+        send_sample(OLD_ENTRY);
+        check_entry(OLD_ENTRY, false);
+}
+
+static void set_owners_record(const char *record)
+{
+        char path[512];
+
+        text_format(path, sizeof(path), "%s/deleted/" GENERATION "/f", p.node[0].m.tree.work);
+        assert_int_equal(setxattr(path, "trusted.haven.owners", record, strlen(record), 0), 0);
+}
+
+static void recorded_owners_precede_a_deleted_file(void **state)
+{
+        static struct mirror_settings settings = {.options.owners = MIRROR_OWNERS_NAME};
+        json_t *arguments = json_pack("{s:[{s:s}]}", "entries", "id", GENERATION "/f");
+        struct mirror_request r = {
+                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .wire = sender};
+        char ambiguous[16];
+
+        require_trusted_attributes();
+        sh(0, "mkdir -m 700 " TRASH "; cd " TRASH "; mkdir " GENERATION "; cd " GENERATION
+              "; echo hi >f; chown 1234:2345 f; chmod 640 f; touch -d @1700000000 f");
+        text_copy(settings.path, sizeof(settings.path), p.node[0].path);
+        set_owners_record("u 1234 www\ng 2345 \n");
+        deleted_serve_fetch(&r);
+        expect_sample("1500000004d20003777777");
+        expect_sample("1501000009290000");
+        expect_sample(FILE_ITEM);
+        expect_sample(FILE_BYTES);
+        expect_sample(DONE);
+
+        set_owners_record("u 1234 :\ng 2345 \n");
+        deleted_serve_fetch(&r);
+        json_decref(arguments);
+        text_format(ambiguous, sizeof(ambiguous), "04%08x", ENOTUNIQ);
+        expect_sample(ambiguous);
+}
+
+static void deleted_files_keep_their_format(void **state)
+{
+        static struct mirror_settings settings;
+        json_t *arguments =
+                json_pack("{s:[{s:s}, {s:s}]}", "entries", "id", GENERATION "/f", "id", GENERATION "/none");
+        struct mirror_request r = {
+                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .wire = sender};
+        struct restored_file file;
+
+        sh(0, "mkdir -m 700 " TRASH "; cd " TRASH "; mkdir " GENERATION "; cd " GENERATION
+              "; echo hi >f; chown 1234:2345 f; chmod 640 f; touch -d @1700000000 f");
+        text_copy(settings.path, sizeof(settings.path), p.node[0].path);
+        deleted_serve_fetch(&r);
+        json_decref(arguments);
+        assert_string_equal(r.error, "");
+        expect_sample(FILE_ITEM);
+        expect_sample(FILE_BYTES);
+        expect_sample(DONE);
+        expect_sample(DONE_MISSING);
+
+        assert_int_equal(restore(DIRECTORY_ITEM, NULL, "d", &file), 0);
+        assert_int_equal(restore(FILE_ITEM, FILE_BYTES, "d/f", &file), 0);
+        assert_int_equal(restore(LINK_ITEM, NULL, "d/l", &file), 0);
+        sh(0,
+           "test \"$(stat -c '%a %u %g %Y' d/f) $(cat d/f) $(readlink d/l)\" = '640 1234 2345 1700000000 hi x'");
+        assert_int_equal(status("d").st_uid, 1234);
+        assert_int_equal(status("d/l").st_uid, 1234);
+}
+
+static void a_restore_does_not_give_away_what_takes_its_place(void **state)
+{
+        struct restored_file file;
+
+        sh(0, "mkdir -m 700 private; echo secret >private/key; ln -s /etc link; chown -h 99 link");
+        intruder = "private";
+        assert_int_equal(restore(DIRECTORY_ITEM, NULL, "d", &file), -EEXIST);
+        assert_int_equal(status("d").st_uid, 0);
+        assert_int_equal(status("d").st_mode & 0777, 0700);
+        intruder = "link";
+        assert_int_equal(restore(LINK_ITEM, NULL, "l", &file), -EEXIST);
+        assert_int_equal(status("l").st_uid, 99);
+}
+
+static void a_restore_links_only_the_file_that_it_has_created(void **state)
+{
+        struct mirror *m = &p.node[0].m;
+        struct restored_file file;
+
+        assert_int_equal(restore(FILE_ITEM, FILE_BYTES, "a/f", &file), 0);
+        assert_int_equal(restore_link(m, &m->tree, "a/f", &file, "b/f"), 0);
+        assert_int_equal(status("b/f").st_nlink, 2);
+        sh(0, "mv a/x a/f");
+        assert_int_equal(restore_link(m, &m->tree, "a/f", &file, "b/g"), -ESTALE);
+}
+
+static void forged_deleted_files_are_quarantined(void **state)
+{
+        sh(0,
+           "mkdir -p " TRASH "/" GENERATION "; echo forged >" TRASH "/" GENERATION "/f; chown -R 99 " TRASH);
+        assert_int_equal(trash_open(&p.node[0].m.tree, false), -ENOENT);
+        assert_true(is_aside(0, "forged"));
+        int fd = trash_open(&p.node[0].m.tree, true);
+        assert_true(fd >= 0);
+        close(fd);
+}
+
+static void exclude_on_primary(const char *patterns)
+{
+        text_copy(p.node[0].options.exclude, sizeof(p.node[0].options.exclude), patterns);
+        play_crash(&p, 0);
+        p.same = true;
+        play_lead(&p, 0);
+        play_level(&p);
+}
+
+/* The tag of the first message that answers a request for the file. */
+static uint8_t fetch(const struct say_get *g)
+{
+        struct wire *w = p.node[1].follow.wire;
+        struct reader message;
+        uint8_t first, tag;
+
+        say_get(w, SAY_GET, g);
+        assert_int_equal(wire_flush(w), 0);
+        assert_int_equal(wire_next(w, &first, &message), 0);
+        for (tag = first; tag != SAY_GOT;)
+                assert_int_equal(wire_next(w, &tag, &message), 0);
+        return first;
+}
+
+static void an_excluded_file_is_not_sent_on_request(void **state)
+{
+        exclude_on_primary("/a/\n");
+        assert_int_equal(fetch(&(struct say_get){.dir = "b", .name = "y", .size = 4}), SAY_BYTES);
+        assert_int_equal(fetch(&(struct say_get){.dir = "a", .name = "x", .size = 4}), SAY_GOT);
+}
+
+static void patterns_apply_to_the_deepest_tree(void **state)
+{
+        struct mirror *m = &p.node[0].m;
+        struct row r = {.name = (char *)"d", .is.kind = ITEM_DIRECTORY};
+        char dir[ITEM_PATH] = "d";
+
+        manifest_begin(m->manifest);
+        manifest_put(m->manifest, "", &r);
+        for (size_t n = 1; n < ITEM_PATH - 8; n += text_format(dir + n, sizeof(dir) - n, "/d"))
+                manifest_put(m->manifest, dir, &r);
+        r = (struct row){.name = (char *)"x", .is.kind = ITEM_FILE};
+        manifest_put(m->manifest, dir, &r);
+        assert_int_equal(manifest_commit(m->manifest), 0);
+        assert_int_equal(exclude_apply(&m->exclude, m->manifest, "x\n", "x\n"), 1);
+        manifest_begin(m->manifest);
+        assert_false(manifest_get(m->manifest, dir, "x", &r));
+        assert_true(manifest_get(m->manifest, "b", "y", &r));
+        row_done(&r);
+        assert_int_equal(manifest_commit(m->manifest), 0);
+}
+
+/* This test fills the cache of names, so it runs last. */
+static void arbitrary_ids_use_limited_memory(void **state)
+{
+        struct owners owners = {0};
+        size_t used[2];
+
+        for (uint32_t round = 0; round < 2; round++) {
+                for (uint32_t i = 0; i < IDENTITY_MAX; i++)
+                        owners_send(&owners, sender,
+                                    &(struct item){.uid = 1000000 + round * IDENTITY_MAX + i});
+                used[round] = mallinfo2().uordblks;
+        }
+        assert_true(used[1] < used[0] + (1 << 20));
+
+        /* With owners = name, an ID that has a name is still sent. */
+        const struct passwd *user = getpwnam("daemon");
+        char sample[64];
+        assert_non_null(user);
+        struct item named = {.uid = user->pw_uid};
+        owners.by_name = true;
+        for (uint32_t i = 0; i < 2000; i++)
+                owners_send(&owners, sender, &(struct item){.uid = 2000000 + i});
+        assert_true(mallinfo2().uordblks < used[1] + (1 << 19));
+        owners_send(&owners, sender, &named);
+        assert_false(owners.unresolved);
+        text_format(sample, sizeof(sample), "1500%08x00066461656d6f6e", named.uid);
+        expect_sample(sample);
+        owners_clear(&owners);
+}
+
+int main(int argc, char **argv)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(greetings_keep_their_format),
+                cmocka_unit_test(entries_keep_their_format),
+                TEST(recorded_owners_precede_a_deleted_file),
+                TEST(deleted_files_keep_their_format),
+                TEST(a_restore_does_not_give_away_what_takes_its_place),
+                TEST(a_restore_links_only_the_file_that_it_has_created),
+                TEST(forged_deleted_files_are_quarantined),
+                TEST(an_excluded_file_is_not_sent_on_request),
+                TEST(patterns_apply_to_the_deepest_tree),
+                cmocka_unit_test(arbitrary_ids_use_limited_memory),
+        };
+
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, connect_wires, close_wires) : 77;
+}
