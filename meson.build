@@ -9,7 +9,7 @@ hardening = ['-D_GNU_SOURCE', '-fstack-protector-strong', '-fstack-clash-protect
              '-fcf-protection', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith',
              '-Wvla', '-Wformat=2', '-Wno-unused-parameter', '-Wno-missing-field-initializers']
 if get_option('b_sanitize') != 'none'
-  # fortified calls hide from the sanitizers what they are to see
+  # Fortified calls would hide errors from the sanitizers.
   hardening += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=0']
 elif cc.get_define('_FORTIFY_SOURCE', args: get_option('c_args') + '-O2') == '' and get_option('optimization') != '0'
   # Ubuntu's compiler and distributions' packaging flags choose a level themselves
@@ -45,25 +45,25 @@ if get_option('tests')
   pytest = find_program('pytest-3', 'pytest')
 endif
 
-# What tells a program its release: those of two releases do not work together.
+# Programs know their release, because those of different releases do not work together.
 release = '-DHAVEN_VERSION="@0@"'.format(meson.project_version())
 libexecdir = get_option('prefix') / get_option('libexecdir') / 'haven'
 inc = include_directories('src')
-# With sanitizers and not optimised, what reads large files and governs large clusters would take minutes.
-lively = get_option('b_sanitize') != 'none' and get_option('optimization') == '0' ? ['-O1'] : []
-
-# One folder, one room, one static library; dependencies run downwards in this list only.
-rooms = ['src/base', 'src/base/problem', 'src/cluster', 'src/resource/types', 'src/config', 'src/net/heartbeat', 'src/base/child', 'src/net/address', 'src/net/cloud', 'src/net/bgp', 'src/resource/database', 'src/resource/agent', 'src/resource/mount', 'src/resource/mirror', 'src/resource/gluster', 'src/resource/nfs', 'src/monitor/check',
-         'src/resource/director', 'src/resource', 'src/monitor/watch', 'src/monitor/alert', 'src/quorum/disk', 'src/quorum/pill', 'src/quorum/fence', 'src/api', 'src/api/library', 'src/state', 'src/tools/web',
-         'src/tools/import', 'src/tools/admin', 'src/tools/cli', 'tests/lab', 'man', 'packaging']
-if get_option('tests')
-  rooms += ['sim', 'tests/unit/base', 'tests/unit/base/problem', 'tests/unit/cluster', 'tests/unit/config', 'tests/unit/net/heartbeat', 'tests/unit/net/address',
-            'tests/unit/resource/engine', 'tests/unit/resource/agent', 'tests/unit/resource/mount', 'tests/unit/resource/nfs', 'tests/unit/resource/gluster', 'tests/unit/resource/mirror', 'tests/unit/resource/database', 'tests/unit/monitor/check', 'tests/unit/monitor/watch', 'tests/unit/monitor/alert', 'tests/unit/resource/director',
-            'tests/unit/net/bgp', 'tests/unit/base/child', 'tests/unit/net/cloud', 'tests/unit/quorum/disk', 'tests/unit/tools/import', 'tests/unit/quorum/fence', 'tests/unit/tools/admin', 'tests/unit/api', 'tests/unit/state', 'tests/unit/daemon/core', 'tests/unit/packaging', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'tests', 'bench']
-endif
 fs = import('fs')
-foreach room : rooms
-  if fs.exists(room / 'meson.build')
-    subdir(room)
-  endif
-endforeach
+# With sanitizers and without optimization, tests of large files and large clusters would take minutes.
+optimize_sanitized = get_option('b_sanitize') != 'none' and get_option('optimization') == '0' ? ['-O1'] : []
+
+subdir('src')
+subdir('bin')
+subdir('tests/lab')
+subdir('man')
+subdir('packaging')
+if get_option('tests')
+  subdir('sim')
+  subdir('tests/unit')
+  subdir('tests/fuzz')
+  subdir('tests/guest')
+  subdir('tests/fresh')
+  subdir('tests')
+  subdir('bench')
+endif

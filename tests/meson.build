@@ -11,7 +11,7 @@ endforeach
 
 quick_priority = 100
 foreach file : quick_files
-  test('quick-' + file.replace('/test_', '-').replace('.py', ''), find_program(file.split('/')[0] / 'run'), args: quick[file],
+  test('quick-' + file.split('/')[0] + fs.stem(file).replace('test_', '-'), find_program(file.split('/')[0] / 'run'), args: quick[file],
        suite: ['lab', 'quick'], env: lab_env, timeout: 3000, depends: lab_tools, priority: quick_priority)
   quick_priority = quick_priority - 1
 endforeach

@@ -1,7 +1,6 @@
 /* Builds the paths of haven's files and programs. */
 #include "state/paths.h"
 
-#include "base/system/helper_path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -52,7 +51,7 @@ int path_program(const char *name, char path[static PATH_SIZE])
 
         if (n > 0) {
                 self[n] = '\0';
-                if (own_program(dirname(self), name, path, PATH_SIZE) == 0)
+                if (path_join(dirname(self), name, path) == 0 && access(path, X_OK) == 0)
                         return 0;
         }
         int error = path_join(HAVEN_LIBEXECDIR, name, path);

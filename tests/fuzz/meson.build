@@ -4,10 +4,10 @@ if get_option('fuzz')
   http_read = declare_dependency(sources: ['../../src/monitor/check/types/http/response_parser.c', '../../src/monitor/check/types/http/url.c'], dependencies: monitor)
   radius_read = declare_dependency(sources: '../../src/monitor/check/types/radius_packet.c', dependencies: [monitor, libcrypto])
   trap_read = declare_dependency(sources: '../../src/monitor/check/types/trap_parser.c', dependencies: monitor)
-  fuzz_rooms = {'board': alert, 'check': checks_read, 'config': config, 'data': data_talk, 'disk': pill, 'frame': heartbeat, 'ldirectord': director, 'packet': heartbeat, 'radius': radius_read, 'redis': monitor,
+  fuzz_dependencies = {'board': alert, 'check': checks_read, 'config': config, 'data': data_ipc, 'disk': pill, 'frame': heartbeat, 'ldirectord': director, 'packet': heartbeat, 'radius': radius_read, 'redis': monitor,
                 'http': http_read, 'sip': monitor, 'trap': trap_read}
 
-  foreach name, room : fuzz_rooms
+  foreach name, room : fuzz_dependencies
     executable('fuzz-' + name, 'fuzz_' + name + '.c', link_args: '-fsanitize=fuzzer', dependencies: room)
   endforeach
 endif

@@ -114,7 +114,7 @@ def world(guest):
 
 def test_clients_leave_a_server_that_is_dead_or_drained(world):
     alpha, both = world.alpha, ["192.0.2.11", "192.0.2.12"]
-    standin = os.path.join(os.environ["HAVEN_BUILD"], "src/main/haven-ldirectord")
+    standin = os.path.join(os.environ["HAVEN_BUILD"], "bin/haven-ldirectord")
     assert world.settings() == ["0", "0"]
     for quiescent in ("no", "yes"):
         world.write("/run/www.cf", FILE % quiescent)

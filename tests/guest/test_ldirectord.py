@@ -97,7 +97,7 @@ def post(machine):
 
 
 def program():
-    return os.path.join(os.environ["HAVEN_BUILD"], "src/main/haven-ldirectord")
+    return os.path.join(os.environ["HAVEN_BUILD"], "bin/haven-ldirectord")
 
 
 def recorded():

@@ -51,7 +51,7 @@ class Machine:
         return self.signal_keeper("0")
 
 
-PROGRAM = run("sh", "-c", "realpath ${HAVEN_BUILD:-build}/src/mount/haven-mount").strip()
+PROGRAM = run("sh", "-c", "realpath ${HAVEN_BUILD:-build}/bin/haven-mount").strip()
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ import time
 from lab import sweep, wait_for
 from lab.tools import run
 
-PROGRAM = os.path.join(os.environ.get("HAVEN_BUILD", "build"), "src/data/haven-data")
+PROGRAM = os.path.join(os.environ.get("HAVEN_BUILD", "build"), "bin/haven-data")
 SECRET = "a secret: with 'quotes' and \\ that is long"
 WAIT = 60  # seconds for anything that is not timed
 

@@ -16,27 +16,44 @@ lab_tools += shared_library('lab-password-policy', 'password_policy.c', name_pre
 # A release that knows more than this one: the very same core, but for what it says of itself.
 lab_tools += executable('haven-core-next', 'next_release.c', objects: haven_core.extract_all_objects(recursive: false),
                         include_directories: inc,
-                        dependencies: [main_dep, cluster, config, heartbeat, takeover, resource, monitor, watch, alert, disk, fence, pill, api])
+                        dependencies: [state, cluster, config, heartbeat, vip, resource, monitor, watch, alert, disk, fence, pill, api])
 
 lab_env = environment()
 lab_env.set('HAVEN_BUILD', meson.project_build_root())
 lab_env.set('PYTHONDONTWRITEBYTECODE', '1')
 
 # Files run beside each other: they wait more than they work, and know nothing of each other. The longest begin first.
-lab_files = ['services', 'ready_fencing', 'copies', 'gluster', 'gluster_options', 'gluster_volumes', 'databases', 'data_postgresql', 'postgresql_keep', 'postgresql_settings', 'postgresql_configurations', 'postgresql_storm', 'etcd', 'join', 'mirror', 'mirror_busy', 'mirror_commands', 'mirror_cost', 'mirror_deep', 'mirror_deleted', 'mirror_hosting', 'mirror_large', 'mirror_losses', 'mirror_verify', 'mirror_settings', 'mirror_storm', 'data_mariadb', 'data_mariadb_hand',
-             'data_mariadb_loss', 'mariadb_configurations', 'mariadb_settings',
-             'mariadb_sessions', 'postgresql_probe', 'mariadb_page', 'database_roles', 'database_retries', 'mariadb_storm', 'ocf', 'orders',
-             'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'ready_monitoring', 'deaths', 'disk',
-             'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'messages', 'addresses',
-             'apply', 'lab_itself', 'networks', 'virtual_mac', 'address_link', 'director', 'director_hooks', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'fence_plugins', 'unfence', 'locks', 'lock_cgroups', 'forms', 'groups', 'group_policies', 'migration', 'libvirt', 'maintenance', 'many', 'applications',
-             'database_operations', 'database_guides', 'database_frozen', 'postgresql_history',
-             'bgp',
-             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'shutdown', 'detach', 'freeze', 'restart_cost', 'nfsv3', 'not_yet', 'realserver', 'ready_directors', 'ready_addresses', 'ready_programs', 'check_users', 'vanished', 'journal', 'problems', 'containers', 'crashes',
-             'jobs', 'secrets', 'waiting', 'apply_outcomes', 'web_access', 'web_operations',
-             'ready_arbiter', 'ready_storage', 'ready_links', 'ready_cluster', 'ready_verified', 'data_copy', 'postgresql_layout', 'slow_disks', 'replica_classes', 'cloud', 'cloud_clients', 'cloud_guides', 'cloud_storm']
+lab_files = [
+  'resource/services', 'quorum/ready_fencing', 'resource/database/copies', 'resource/gluster', 'resource/gluster_options',
+  'resource/gluster_volumes', 'resource/database/databases', 'resource/database/data_postgresql', 'resource/database/postgresql_keep',
+  'resource/database/postgresql_settings', 'resource/database/postgresql_configurations', 'resource/database/postgresql_storm',
+  'quorum/etcd', 'tools/join', 'resource/mirror/mirror', 'resource/mirror/mirror_busy', 'resource/mirror/mirror_commands',
+  'resource/mirror/mirror_cost', 'resource/mirror/mirror_deep', 'resource/mirror/mirror_deleted', 'resource/mirror/mirror_hosting',
+  'resource/mirror/mirror_large', 'resource/mirror/mirror_losses', 'resource/mirror/mirror_verify', 'resource/mirror/mirror_settings',
+  'resource/mirror/mirror_storm', 'resource/database/data_mariadb', 'resource/database/data_mariadb_hand',
+  'resource/database/data_mariadb_loss', 'resource/database/mariadb_configurations', 'resource/database/mariadb_settings',
+  'resource/database/mariadb_sessions', 'resource/database/postgresql_probe', 'resource/database/mariadb_page',
+  'resource/database/database_roles', 'resource/database/database_retries', 'resource/database/mariadb_storm', 'resource/ocf',
+  'cluster/orders', 'monitor/kinds', 'resource/promotable', 'quorum/witness', 'monitor/watch', 'cluster/storm', 'cluster/changeover',
+  'resource/agents_examples', 'tools/rotate', 'monitor/alerts', 'monitor/ready_monitoring', 'cluster/deaths', 'quorum/disk', 'tools/import',
+  'tools/quickstart', 'cluster/full_disk', 'resource/director/balance', 'resource/database/databases_page', 'cluster/life',
+  'monitor/checks', 'tools/web', 'resource/director/farm', 'net/gate', 'net/links', 'tools/messages', 'net/addresses', 'tools/apply',
+  'lab_itself', 'net/networks', 'net/virtual_mac', 'net/address_link', 'resource/director/director', 'resource/director/director_hooks',
+  'net/keys', 'cluster/members', 'cluster/upgrade', 'resource/filesystem', 'resource/shared_forms', 'quorum/fence', 'quorum/fence_plugins',
+  'quorum/unfence', 'cluster/locks', 'cluster/lock_cgroups', 'tools/forms', 'cluster/groups', 'cluster/group_policies', 'cluster/migration',
+  'resource/libvirt', 'cluster/maintenance', 'cluster/many', 'tools/applications', 'resource/database/database_operations',
+  'resource/database/database_guides', 'resource/database/database_frozen', 'resource/database/postgresql_history', 'net/bgp', 'net/serial',
+  'monitor/udp_kinds', 'cluster/pace', 'cluster/reload', 'resource/resource_safety', 'cluster/shutdown', 'cluster/detach', 'cluster/freeze',
+  'cluster/restart_cost', 'resource/nfsv3', 'cluster/not_yet', 'resource/director/realserver', 'resource/director/ready_directors',
+  'net/ready_addresses', 'resource/ready_programs', 'monitor/check_users', 'resource/vanished', 'tools/journal', 'monitor/problems',
+  'cluster/containers', 'cluster/crashes', 'tools/jobs', 'tools/secrets', 'cluster/waiting', 'tools/apply_outcomes', 'tools/web_access',
+  'tools/web_operations', 'quorum/ready_arbiter', 'resource/ready_storage', 'net/ready_links', 'cluster/ready_cluster',
+  'cluster/ready_verified', 'resource/database/data_copy', 'resource/database/postgresql_layout', 'cluster/slow_disks',
+  'resource/database/replica_classes', 'net/cloud', 'net/cloud_clients', 'net/cloud_guides', 'net/cloud_storm']
 lab_first = 100
-foreach name : lab_files
-  test('lab-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py', suite: 'lab',
+foreach file : lab_files
+  name = fs.name(file)
+  test('lab-' + name, find_program('run'), args: meson.current_source_dir() / fs.parent(file) / 'test_' + name + '.py', suite: 'lab',
        env: lab_env, timeout: 3000, depends: lab_tools, priority: lab_first)
   lab_first = lab_first - 1
 endforeach
@@ -45,8 +62,8 @@ endforeach
 newer_env = lab_env # a copy
 newer_env.set('HAVEN_SERVERS', meson.project_build_root() / 'newer/bin')
 newer = []
-foreach which : ['data_postgresql.py', 'copies.py::test_a_power_cut_loses_no_acknowledged_row',
-                 'kinds.py::test_a_real_server[postgresql]', 'kinds.py::test_a_real_server[redis]']
-  newer += meson.current_source_dir() / 'test_' + which
+foreach which : ['resource/database/test_data_postgresql.py', 'resource/database/test_copies.py::test_a_power_cut_loses_no_acknowledged_row',
+                 'monitor/test_kinds.py::test_a_real_server[postgresql]', 'monitor/test_kinds.py::test_a_real_server[redis]']
+  newer += meson.current_source_dir() + '/' + which
 endforeach
 test('lab-newer', find_program('run'), args: newer, suite: 'lab', env: newer_env, timeout: 1200, depends: lab_tools, priority: 95)

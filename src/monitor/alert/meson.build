@@ -1,4 +1,13 @@
-alert_lib = static_library('alert', 'chat_format.c', 'delivery.c', 'alert_queue.c', 'alert_queue_status.c', 'notification.c', 'priority.c', 'delivery_probe.c', 'delivery_history.c',
-                           dependencies: [base, config, problem, watch, child, uv, jansson], include_directories: inc)
+alert_lib = static_library(
+  'alert', 'alert_queue.c', 'alert_queue_status.c', 'chat_format.c', 'delivery.c', 'delivery_history.c', 'delivery_probe.c',
+  'notification.c', 'priority.c',
+  dependencies: [base, config, problem, watch, child, uv, jansson], include_directories: inc)
 alert = declare_dependency(link_with: alert_lib, dependencies: [base, config, problem, watch, child, uv, jansson],
                            include_directories: inc)
+
+# A separate program, because it connects to mail servers and webhooks and needs libcurl.
+helpers += {'haven-alert': {
+  'sources': files('alert_main.c', 'mail_format.c', 'mail_probe.c', 'mail_send.c', 'system_log.c'),
+  'dependencies': [base, curl, jansson],
+  'link_with': sandbox_lib,
+}}

@@ -1,9 +1,17 @@
-# libsystemd is not linked: bus.c loads it with the first service.
+# libsystemd is not linked. systemd_bus.c loads it when the first service is configured.
 systemd_headers = systemd.partial_dependency(compile_args: true, includes: true)
 driver_table_source = files('driver_table.c')
-resource_lib = static_library('resource', 'exec/action.c', '../types/address/address.c', '../types/address/address_provider.c', '../types/service/systemd_bus.c', 'exec/cgroup.c', '../types/database/database.c', '../types/database/hang_detector.c', '../types/database/replica_health.c', '../types/database/data_helper.c', '../types/database/replica_switchover.c', '../types/director/director.c', '../types/director/file_cache.c', '../types/director/file_poller.c', 'engine.c', '../types/ocf/crm_tools.c', '../types/filesystem/filesystem.c', '../types/gluster/gluster.c', '../types/ocf/final_stop.c', '../types/mirror/mirror.c', '../types/mirror/eligibility.c', '../types/mirror/problems.c', '../types/mirror/switchover.c', '../types/filesystem/mount_monitor.c', '../types/nfs/nfs.c', 'nonlocal_bind.c', '../types/ocf/ocf_notify.c', '../types/ocf/promotable.c', '../types/ocf/promotion_score.c',
-                              '../types/anycast/anycast.c', '../types/address/bgp_announcement.c', '../types/address/bgp_daemon.c', driver_table_source, resource_driver_sources,
-                              'exec/environment.c', 'exec/executable_check.c', 'group/group.c', 'group/dispatch.c', 'group/freeze.c', 'group/runs_in.c', 'group/lifecycle.c', 'group/maintenance.c', 'group/live_migration.c', 'group/commands.c', 'group/stray_resources.c', 'group/problems.c', 'group/reload.c', '../types/ocf/ocf.c', '../types/ocf/ocf_metadata.c', '../types/ocf/ocf_probe.c', '../types/ocf/ocf_reload.c', 'prerequisites.c', 'prerequisites_probe.c', '../types/process/process.c', 'exec/program.c', '../types/realserver/realserver.c', 'resource.c', '../types/script/script.c', '../types/service/service.c', '../types/ocf/storage_health.c', '../types/service/unit_command.c',
-                              include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, data_configure, director, mirror_talk, sodium, systemd_headers],
-                              c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))
-resource = declare_dependency(link_with: resource_lib, include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, data_configure, director, mirror_talk, problem, sodium])
+resource_lib = static_library(
+  'resource', driver_table_source, resource_driver_sources, 'engine.c', 'nonlocal_bind.c', 'prerequisites.c', 'prerequisites_probe.c',
+  'resource.c', 'exec/action.c', 'exec/cgroup.c', 'exec/environment.c', 'exec/executable_check.c', 'exec/program.c', 'group/commands.c',
+  'group/dispatch.c', 'group/freeze.c', 'group/group.c', 'group/lifecycle.c', 'group/live_migration.c', 'group/maintenance.c',
+  'group/problems.c', 'group/reload.c', 'group/runs_in.c', 'group/stray_resources.c',
+  include_directories: inc,
+  dependencies: [uv, agent, base, bgp_report, child, cloud, data_configure, director, mirror_ipc, sodium, systemd_headers],
+  c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))
+resource = declare_dependency(link_with: resource_lib, include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, data_configure, director, mirror_ipc, problem, sodium])
+
+# The init process in the PID namespace of a `process` resource.
+helpers += {'haven-guard': {
+  'sources': files('../types/process/guard_main.c'),
+}}

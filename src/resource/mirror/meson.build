@@ -1,22 +1,35 @@
-# What the core and haven-mirror say to each other: both link it.
-mirror_talk_lib = static_library('mirror_talk', 'fs/private_mount.c', 'scan/detect.c', 'options.c', 'scan/pattern.c', 'request/format.c', 'net/keys.c', 'ipc.c', dependencies: [base, jansson, sodium], include_directories: inc)
-mirror_talk = declare_dependency(link_with: mirror_talk_lib, dependencies: [base, jansson, sodium], include_directories: inc)
+# The protocol between haven-core and haven-mirror.
+mirror_ipc_lib = static_library(
+  'mirror_ipc', 'ipc.c', 'options.c', 'fs/private_mount.c', 'net/keys.c', 'request/format.c', 'scan/detect.c', 'scan/pattern.c',
+  dependencies: [base, jansson, sodium], include_directories: inc)
+mirror_ipc = declare_dependency(link_with: mirror_ipc_lib, dependencies: [base, jansson, sodium], include_directories: inc)
 
-# Keeps a mirrored tree. All but main() is a library, so that tests play it without a core.
+# Replicates a directory. Most of the code is a library, so that tests can run it without haven-core.
 if sqlite.found() and zstd.found() and xxhash.found()
-  mirror_lib = static_library('mirror', 'manifest/history.c', 'replica/inline_cache.c', 'scan/busy_files.c', 'primary/busy_problem.c', 'net/chunk.c', 'scan/content.c', 'apply/apply.c', 'apply/files.c', 'apply/stage.c', 'apply/install.c', 'apply/small_files.c', 'apply/sync.c', 'fs/cross_device.c', 'net/listener.c', 'replica/replica.c', 'replica/delta.c', 'replica/local_scan.c',
-                              'replica/fetch.c', 'net/gcm.c', 'replica/prefetch.c', 'primary/upload.c', 'manifest/hash.c', 'fs/sparse.c', 'manifest/item.c', 'apply/safety.c', 'primary/primary.c', 'primary/shutdown.c', 'primary/sync.c', 'manifest/timelines.c', 'fs/dir_listing.c', 'scan/scan.c', 'manifest/manifest.c', 'manifest/lists.c',
-                              'manifest/rows.c', 'manifest/change_queue.c', 'scan/path_set.c', 'mirror.c', 'scan/name_history.c', 'fs/write_order.c', 'fs/tree_metadata.c', 'scan/pending.c', 'net/protocol.c', 'primary/server.c', 'primary/file_sender.c', 'fs/write_protect.c', 'snapshot/snapshot.c', 'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/sqlitedb.c', 'fs/stale_mounts.c', 'net/lag_server.c', 'fs/tree.c', 'scan/file_events.c', 'net/channel.c', 'scan/new_database.c',
-                              'backlog.c', 'request/list.c', 'problems.c', 'request/request.c', 'request/operations.c',
-                              'scan/append_watch.c', 'scan/growing_files.c', 'apply/rename.c', 'apply/in_place.c', 'scan/hard_links.c', 'manifest/links.c', 'scan/renames.c',
-                              'trash/arrivals.c', 'trash/requests.c', 'trash/deletions.c', 'trash/owners.c', 'trash/mass_deletion.c', 'trash/restore.c', 'trash/restore_entry.c', 'trash/trash.c', 'trash/read.c', 'trash/usage.c',
-                              'primary/requests.c', 'replica/change_hook.c', 'request/replica_list.c', 'request/wait.c',
-                              '../../monitor/check/types/mirror_lag.c',
-                              'integrity/checker.c', 'integrity/damage.c', 'integrity/exchange_guard.c', 'fs/long_path.c', 'fs/unit_paths.c', 'manifest/rebuild.c', 'integrity/repair.c', 'integrity/repair_fetch.c', 'integrity/repair_install.c', 'integrity/damage_filter.c', 'integrity/scrub.c', 'request/verify.c', 'integrity/write_tracker.c',
-                              'fs/attributes.c', 'scan/exclude.c', 'replica/settings.c', 'fs/identity.c', 'apply/symlink_order.c', 'scan/skip.c', 'fs/id_map.c',
-                              dependencies: [base, child_blocking, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
-  mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, child_blocking, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],
+  mirror_lib = static_library(
+    'mirror', 'backlog.c', 'mirror.c', 'problems.c', 'apply/apply.c', 'apply/files.c', 'apply/in_place.c', 'apply/install.c',
+    'apply/rename.c', 'apply/safety.c', 'apply/small_files.c', 'apply/stage.c', 'apply/symlink_order.c', 'apply/sync.c', 'fs/attributes.c',
+    'fs/cross_device.c', 'fs/dir_listing.c', 'fs/id_map.c', 'fs/identity.c', 'fs/long_path.c', 'fs/sparse.c', 'fs/stale_mounts.c',
+    'fs/tree.c', 'fs/tree_metadata.c', 'fs/unit_paths.c', 'fs/write_order.c', 'fs/write_protect.c', 'integrity/checker.c',
+    'integrity/damage.c', 'integrity/damage_filter.c', 'integrity/exchange_guard.c', 'integrity/repair.c', 'integrity/repair_fetch.c',
+    'integrity/repair_install.c', 'integrity/scrub.c', 'integrity/write_tracker.c', 'manifest/change_queue.c', 'manifest/hash.c',
+    'manifest/history.c', 'manifest/item.c', 'manifest/links.c', 'manifest/lists.c', 'manifest/manifest.c', 'manifest/rebuild.c',
+    'manifest/rows.c', 'manifest/timelines.c', 'net/channel.c', 'net/chunk.c', 'net/gcm.c', 'net/lag_server.c', 'net/listener.c',
+    'net/protocol.c', 'primary/busy_problem.c', 'primary/file_sender.c', 'primary/primary.c', 'primary/requests.c', 'primary/server.c',
+    'primary/shutdown.c', 'primary/sync.c', 'primary/upload.c', 'replica/change_hook.c', 'replica/delta.c', 'replica/fetch.c',
+    'replica/inline_cache.c', 'replica/local_scan.c', 'replica/prefetch.c', 'replica/replica.c', 'replica/settings.c', 'request/list.c',
+    'request/operations.c', 'request/replica_list.c', 'request/request.c', 'request/verify.c', 'request/wait.c', 'scan/append_watch.c',
+    'scan/busy_files.c', 'scan/content.c', 'scan/exclude.c', 'scan/file_events.c', 'scan/growing_files.c', 'scan/hard_links.c',
+    'scan/name_history.c', 'scan/new_database.c', 'scan/path_set.c', 'scan/pending.c', 'scan/renames.c', 'scan/scan.c', 'scan/skip.c',
+    'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/arrivals.c', 'trash/deletions.c',
+    'trash/mass_deletion.c', 'trash/owners.c', 'trash/read.c', 'trash/requests.c', 'trash/restore.c', 'trash/restore_entry.c',
+    'trash/trash.c', 'trash/usage.c', '../../monitor/check/types/mirror_lag.c',
+    dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd], include_directories: inc)
+  mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)
-  haven_mirror = executable('haven-mirror', 'main.c', 'receiver/receiver.c', 'receiver/config_file.c', c_args: release, dependencies: [config, mirror, mirror_talk], link_whole: helper_lib,
-                            include_directories: inc, install: true, install_dir: libexecdir)
+  helpers += {'haven-mirror': {
+    'sources': files('main.c', 'receiver/config_file.c', 'receiver/receiver.c'),
+    'c_args': release,
+    'dependencies': [config, mirror, mirror_ipc],
+  }}
 endif

@@ -1,5 +1,9 @@
-# What may hang at a disk is done by this program.
-mount_sources = files('upper_devices.c', 'claim.c', 'luks.c', 'extfs.c', 'protection.c', 'holders.c', 'claim_renewer.c', 'layers.c', 'disk_heartbeat.c', 'loop_device.c', 'main.c', 'scsi_paths.c', 'readiness.c', 'reservation.c', 'scsi.c',
-                      'unix_sockets.c', 'start.c', 'stop.c', 'subtree.c', 'logical_volume.c')
-haven_mount = executable('haven-mount', mount_sources, dependencies: [agent], link_whole: helper_lib,
-                         include_directories: inc, install: true, install_dir: libexecdir)
+# A separate program, because disk operations may hang.
+mount_sources = files(
+  'claim.c', 'claim_renewer.c', 'disk_heartbeat.c', 'extfs.c', 'holders.c', 'layers.c', 'logical_volume.c', 'loop_device.c', 'luks.c',
+  'main.c', 'protection.c', 'readiness.c', 'reservation.c', 'scsi.c', 'scsi_paths.c', 'start.c', 'stop.c', 'subtree.c', 'unix_sockets.c',
+  'upper_devices.c')
+helpers += {'haven-mount': {
+  'sources': mount_sources,
+  'dependencies': [agent],
+}}

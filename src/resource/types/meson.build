@@ -1,20 +1,21 @@
 # One line per directory, with the sources of its driver. The file settings.c of each directory is part of the
 # configuration library instead, so that programs can read a configuration without linking any driver.
 resource_types = {
-  'address': [],
-  'anycast': [],
-  'database': [],
-  'director': [],
+  'address': ['address.c', 'address_provider.c', 'bgp_announcement.c', 'bgp_daemon.c'],
+  'anycast': ['anycast.c'],
+  'database': ['data_helper.c', 'database.c', 'hang_detector.c', 'replica_health.c', 'replica_switchover.c'],
+  'director': ['director.c', 'file_cache.c', 'file_poller.c'],
   'drbd': [],
-  'filesystem': [],
-  'gluster': [],
-  'mirror': [],
-  'nfs': [],
-  'ocf': [],
-  'process': [],
-  'realserver': [],
-  'script': [],
-  'service': [],
+  'filesystem': ['filesystem.c', 'mount_monitor.c'],
+  'gluster': ['gluster.c'],
+  'mirror': ['eligibility.c', 'mirror.c', 'problems.c', 'switchover.c'],
+  'nfs': ['nfs.c'],
+  'ocf': ['crm_tools.c', 'final_stop.c', 'ocf.c', 'ocf_metadata.c', 'ocf_notify.c', 'ocf_probe.c', 'ocf_reload.c', 'promotable.c',
+          'promotion_score.c', 'storage_health.c'],
+  'process': ['process.c'],
+  'realserver': ['realserver.c'],
+  'script': ['script.c'],
+  'service': ['service.c', 'systemd_bus.c', 'unit_command.c'],
 }
 
 resource_settings_sources = []

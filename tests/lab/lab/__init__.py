@@ -1,4 +1,7 @@
 """The lab: machines in network namespaces, faults, a watcher of addresses, a client with a stop-watch."""
+import pathlib
+import sys
+
 from .ask import Asker
 from .clock import now, wait_for
 from .machine import Machine, Process
@@ -10,3 +13,6 @@ from .watch import Guard, Watcher
 
 __all__ = ["Asker", "ECHO_PORT", "Guard", "Lab", "Machine", "Process", "Prober", "SerialCable", "Watcher", "build",
            "built", "now", "start_echo", "tool", "wait_for"]
+
+# Test files import helpers from each other by name, whichever directory they are in.
+sys.path += sorted({str(path.parent) for path in pathlib.Path(__file__).resolve().parents[1].rglob("test_*.py")})

@@ -36,11 +36,11 @@ DEATH_CRIES = re.compile(r"Assertion .* failed|AddressSanitizer|LeakSanitizer|ru
 
 
 def haven_program():
-    return built("haven", os.path.join(build(), "src", "cli"))
+    return built("haven", os.path.join(build(), "bin"))
 
 
 def havend_program():
-    return built("havend", os.path.join(build(), "src", "main"))
+    return built("havend", os.path.join(build(), "bin"))
 
 
 def group_text(name, nodes, address, body="", failback="auto", first=""):

@@ -414,7 +414,7 @@ def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
     alpha = c["alpha"]
     alpha.program = os.path.join(alpha.machine.directory, "bin", "havend")
     os.makedirs(os.path.dirname(alpha.program))
-    earlier = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/state")
+    earlier = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main")
     names = [name for name in programs() if os.path.exists(os.path.join(earlier, name))]
     for name in names:
         install(alpha, name, os.path.join(earlier, name))

@@ -23,7 +23,7 @@ ADDRESS = "10.77.0.150"
 HERE = {"10.0.0.111": ADDRESS, "10.0.0.0/24": "10.77.0.0/24", "10.0.0.3": ADDRESS,
         "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4": "/var/disk", "/dev/sdb1": "/var/disk"}
 HOSTS = "printf '127.0.0.1 localhost\\n10.77.0.1 alpha\\n10.77.0.2 beta\\n' >/etc/hosts; echo >/etc/resolv.conf; "
-INITIATOR = os.path.join(os.path.dirname(os.path.abspath(__file__)), "initiator.py")
+INITIATOR = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "initiator.py")
 HA_CF = """keepalive 200ms
 deadtime 1
 initdead 3

@@ -234,7 +234,7 @@ def test_all_that_it_writes_into_the_file_is_good(tmp_path, pages):
     for page, step in blocks:
         text = edited(text, step)
         path.write_text(text, encoding="utf-8")
-        said = run(os.path.join(build(), "src/cli/haven"), "check", str(path))
+        said = run(os.path.join(build(), "bin/haven"), "check", str(path))
         assert "is valid" in said, "%s:%d: %s" % (page, step.line, said)
     assert len(pages) == 1 or ("director" in text and "watch" in text and "alert" in text)
 

@@ -11,7 +11,7 @@ from lab import wait_for
 from lab.haven import CALM, haven_program
 from test_web import fetch, let_others_in
 
-SOURCE = os.path.join(os.path.dirname(__file__), "../../../src/config")
+SOURCE = os.path.join(os.path.dirname(__file__), "../../../src")
 # Each @name@ becomes a secret of its own, and so a failure names the setting that has leaked.
 MARK = "Zq7"
 GROUPS = """group web { nodes = {alpha, beta}
@@ -140,7 +140,8 @@ def read(path):
 
 def test_every_setting_that_accepts_text_is_planted_or_public():
     """If this fails for a new setting, plant a secret in that setting, or add it to PUBLIC."""
-    tables = "".join(read(path) for path in glob.glob(SOURCE + "/words*.[ch]"))
+    patterns = ("/config/schema/*.[ch]", "/config/resource_section.h", "/resource/types/*/settings.c")
+    tables = "".join(read(path) for pattern in patterns for path in glob.glob(SOURCE + pattern))
     rows = re.findall(r'(?:"([a-z0-9 ]+)",\s*)?"([a-z-]+)",[\s\\]*&?type_(?:%s)\b' % FREE_TEXT, tables)
     rows += [("", name) for name in re.findall(r'HOOK_WORD\(section, "([a-z-]+)"', tables)]
     assert ("check radius", "secret") in rows and ("", "on-up") in rows, "the format of the tables has changed"

@@ -34,26 +34,26 @@ def event_codes() -> set[str]:
 
 def test_every_event_kind_is_documented() -> None:
     kinds = set(table(source("cluster/cluster.c"), "NOTE_").values()) - {"trace"}
-    for argument in re.findall(r"\bcore_tell\(\s*[\w>-]+,([^,]+),", source("core/*.c")):
+    for argument in re.findall(r"\bcore_tell\(\s*[\w>-]+,([^,]+),", source("daemon/core/**/*.c")):
         kinds |= set(re.findall(r'"([^"]+)"', argument))
-    types = re.search(r"resource_kinds\[\] = \{(.*?)\}", source("config/*.c"), re.S)
+    types = re.findall(r'struct resource_type \w+ = \{\s*\.name = "(\w+)"', source("resource/types/*/settings.c"))
     assert types
-    kinds |= set(re.findall(r'"(\w+)"', types[1])) - {"postgresql", "mariadb"} | {"database"}
+    kinds |= set(types) - {"postgresql", "mariadb"} | {"database"}
     assert first_column(section("Events")) == kinds
 
 
 def test_every_code_is_named_used_and_documented() -> None:
-    names = table(source("cluster/code.c"), "CODE_")
-    assert set(names) == enumerators(source("cluster/code.h"), "CODE_")
-    users = source("cluster/*.c", "core/*.c").replace(source("cluster/code.c"), "")
+    names = table(source("cluster/reason_code.c"), "CODE_")
+    assert set(names) == enumerators(source("cluster/reason_code.h"), "CODE_")
+    users = source("cluster/**/*.c", "daemon/core/**/*.c").replace(source("cluster/reason_code.c"), "")
     assert enumerators(users, "CODE_") == set(names)
     assert event_codes() | first_column(section("State codes")) == set(names.values())
     assert max(map(len, names.values())) < 32, "a code must fit VIEW_CODE"
 
 
 def test_every_code_of_an_event_is_documented_as_one() -> None:
-    names = table(source("cluster/code.c"), "CODE_")
-    arguments = re.findall(r"\b(?:note|core_tell)\(\s*[\w>-]+,[^,]+,([^,]+),", source("cluster/*.c", "core/*.c"))
+    names = table(source("cluster/reason_code.c"), "CODE_")
+    arguments = re.findall(r"\b(?:note|core_tell)\(\s*[\w>-]+,[^,]+,([^,]+),", source("cluster/**/*.c", "daemon/core/**/*.c"))
     used = {names[code] for code in enumerators(" ".join(arguments), "CODE_")}
     assert len(used) > 50 and used <= event_codes()
 
@@ -65,12 +65,12 @@ def test_every_error_code_is_named_and_documented() -> None:
 
 
 def test_every_metric_is_documented_with_its_type() -> None:
-    text = source("web/metrics.c")
+    text = source("tools/web/metrics.c")
     metrics = dict(re.findall(r'"(\w+)",\s*"(gauge|counter|summary|histogram)"', text))
     metrics.update((name, "gauge") for name in re.findall(r'\b(?:single\(to|print_states\(.*?\)),\s*"(\w+)"', text))
     assert dict(re.findall(r"(?m)^\| `haven_(\w+)` \| (\w+) \|", section("Metrics"))) == metrics
 
 
 def test_the_dashboard_compares_existing_codes() -> None:
-    compared = set(re.findall(r'"([^"]+)"', "".join(re.findall(r"_CODES = \[(.*?)\]", source("web/page/*.js")))))
-    assert compared and compared <= set(table(source("cluster/code.c"), "CODE_").values())
+    compared = set(re.findall(r'"([^"]+)"', "".join(re.findall(r"_CODES = \[(.*?)\]", source("tools/web/page/*.js")))))
+    assert compared and compared <= set(table(source("cluster/reason_code.c"), "CODE_").values())

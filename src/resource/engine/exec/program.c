@@ -2,7 +2,6 @@
  * retries and escalation to SIGKILL. */
 #include "resource/engine/exec/program.h"
 
-#include "base/system/helper_path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -28,12 +27,11 @@ static void on_pause(void *user);
 bool program_find_helper(const struct engine_setup *setup, const char *name, char path[static PROGRAM_PATH])
 {
         const char *end = strrchr(setup->guard, '/');
-        char folder[PROGRAM_PATH];
 
         if (!end)
                 return false;
-        text_format(folder, sizeof(folder), "%.*s", (int)(end - setup->guard), setup->guard);
-        return own_program(folder, name, path, PROGRAM_PATH) == 0;
+        int length = snprintf(path, PROGRAM_PATH, "%.*s/%s", (int)(end - setup->guard), setup->guard, name);
+        return length < PROGRAM_PATH && access(path, X_OK) == 0;
 }
 
 void program_record(const struct program *p, const char *kind, char path[static PROGRAM_PATH])

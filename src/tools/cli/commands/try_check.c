@@ -10,7 +10,6 @@
 #include "monitor/check/protocol.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -41,23 +40,6 @@ static struct config *read_check(const char *text)
         c = config_parse(whole, "--try", on_mistake, NULL);
         free(whole);
         return c;
-}
-
-/* Finds the haven-checker executable. If it is not in its usual location, also tries ../main, which is where
- * it is in a build tree. */
-static int find_checker(char path[static PATH_SIZE])
-{
-        char self[PATH_SIZE], room[PATH_SIZE];
-        ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-        int error = path_program("haven-checker", path);
-
-        if (error == 0 || n <= 0)
-                return error;
-        self[n] = '\0';
-        if (path_join(dirname(self), "../main", room) == 0 && path_join(room, "haven-checker", path) == 0 &&
-            access(path, X_OK) == 0)
-                return 0;
-        return error;
 }
 
 /* Returns true if this is a trap check that has not received a message yet. A trap check does not probe
@@ -153,7 +135,7 @@ enum cli_status command_try(const char *text, bool as_json)
         secret_register(c);
         struct config_check *check = &c->group[0].check[0];
         enum cli_status status = CLI_NOT_DONE;
-        error = find_checker(program);
+        error = path_program("haven-checker", program);
         char *argv[] = {program, check_names_user(check) ? CHECKER_AS_USERS : NULL, NULL};
         fd = error ? error : child_connect(program, argv, SOCK_SEQPACKET, -1, &pid);
         if (fd < 0) {

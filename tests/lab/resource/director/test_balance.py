@@ -188,7 +188,7 @@ class Farm:
 
 @pytest.fixture
 def farm(lab, cluster):
-    if not os.path.exists(os.path.join(build(), "src", "main", "haven-nft")):
+    if not os.path.exists(os.path.join(build(), "bin", "haven-nft")):
         pytest.skip("haven is built without libnftables")
     return lambda **named: Farm(lab, cluster, **named)
 

@@ -45,7 +45,7 @@ def write(path, text):
 
 
 def standin_program():
-    return os.path.abspath(os.path.join(os.environ["HAVEN_BUILD"], "src/main/haven-ldirectord"))
+    return os.path.abspath(os.path.join(os.environ["HAVEN_BUILD"], "bin/haven-ldirectord"))
 
 
 def ask_standin(node, *words):

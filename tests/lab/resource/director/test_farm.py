@@ -35,7 +35,7 @@ FARM = """group site {
 }
 """ % (SITE, SITE)
 
-pytestmark = pytest.mark.skipif(not os.path.exists(os.path.join(build(), "src", "main", "haven-nft")),
+pytestmark = pytest.mark.skipif(not os.path.exists(os.path.join(build(), "bin", "haven-nft")),
                                 reason="haven is built without libnftables")
 
 

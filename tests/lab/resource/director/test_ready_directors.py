@@ -8,7 +8,7 @@ from lab.health import problems, wait_cleared, wait_healthy, wait_problem
 from lab.probe import start_echo
 from lab.tools import build
 
-pytestmark = pytest.mark.skipif(not os.path.exists(os.path.join(build(), "src", "main", "haven-nft")),
+pytestmark = pytest.mark.skipif(not os.path.exists(os.path.join(build(), "bin", "haven-nft")),
                                 reason="haven is built without libnftables")
 
 DIRECTOR = """director front {

@@ -169,7 +169,7 @@ def test_a_receiver_and_a_primary_on_xfs_are_repaired(lab, cluster):
     web3.add_disk("/mnt", fs="xfs")
     config = s.c.machine("alpha").run("env", "HAVEN_CONFIG=" + s.c.config_path("alpha"), haven_program(), "files", "--receiver", "web3")
     web3.run("sh", "-ec", "mkdir %s; umask 077; cat >/mnt/mirror.conf" % WWW, input=config.stdout)
-    web3.serve("haven-mirror", os.path.join(build(), "src/mirror/haven-mirror"), "-c", "/mnt/mirror.conf", "--state-dir", "/mnt/state")
+    web3.serve("haven-mirror", os.path.join(build(), "bin/haven-mirror"), "-c", "/mnt/mirror.conf", "--state-dir", "/mnt/state")
     wait_for(lambda: checksums(web3.path(WWW)) == good, PATIENCE, "web3 has the files")
 
     overwrite(web3, "one")

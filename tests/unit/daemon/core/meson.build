@@ -1,9 +1,9 @@
 test('core-locks', executable('test-core-locks', 'locks_test.c', '../../../../src/daemon/core/control/locks.c',
                               '../../../../src/daemon/core/control/run_cgroup.c', include_directories: inc,
-                              dependencies: [main_dep, cluster, config, heartbeat, takeover, resource, monitor, disk, fence, api,
+                              dependencies: [state, cluster, config, heartbeat, vip, resource, monitor, disk, fence, api,
                                              libhaven_dep, cmocka]), suite: 'unit')
 test('core-database-formats', executable('test-core-database-formats', 'database_formats_test.c', '../../../../src/daemon/core/control/database.c',
                                          '../../../../src/daemon/core/status/gather_events.c', '../../cluster/sample.c', include_directories: inc,
                                          c_args: ['-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
                                                   '-Dcluster_node=node_is_online'],
-                                         dependencies: [main_dep, cluster, config, heartbeat, data_talk, api, cmocka]), suite: 'unit')
+                                         dependencies: [state, cluster, config, heartbeat, data_ipc, api, cmocka]), suite: 'unit')

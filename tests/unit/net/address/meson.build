@@ -1,4 +1,4 @@
-takeover_test_deps = [takeover, base, mnl, uv, cmocka]
+takeover_test_deps = [vip, base, mnl, uv, cmocka]
 takeover_lab = static_library('takeover-lab', 'lab.c', dependencies: takeover_test_deps)
 test('takeover-packets', executable('takeover-packets', 'packets.c', dependencies: takeover_test_deps))
 test('takeover-interfaces', executable('takeover-interfaces', 'interfaces.c', dependencies: takeover_test_deps))

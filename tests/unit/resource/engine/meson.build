@@ -1,4 +1,4 @@
-resource_fake_data = executable('resource-fake-data', 'fake_data.c', include_directories: inc, dependencies: [base, data_talk])
+resource_fake_data = executable('resource-fake-data', 'fake_data.c', include_directories: inc, dependencies: [base, data_ipc])
 resource_stage = static_library('resource-stage', 'stage.c', 'fake_takeover.c', include_directories: inc,
                                 c_args: ['-DGUARD="@0@"'.format(haven_guard.full_path()),
                                          '-DFAKE_DATA="@0@"'.format(resource_fake_data.full_path())],

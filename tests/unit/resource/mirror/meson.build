@@ -1,4 +1,4 @@
-test('mirror-talk', executable('test-mirror-talk', 'talk_test.c', dependencies: [mirror_talk, cmocka]))
+test('mirror-talk', executable('test-mirror-talk', 'talk_test.c', dependencies: [mirror_ipc, cmocka]))
 if sqlite.found() and zstd.found() and xxhash.found()
   test('mirror-deleted', executable('test-mirror-deleted', 'deleted_test.c', dependencies: [mirror, cmocka]))
   test('mirror-holes', executable('test-mirror-holes', 'holes_test.c', dependencies: [mirror, cmocka]))

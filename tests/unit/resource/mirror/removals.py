@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../../.."))
 PAGE = TOP + "/docs/mirror-rules.md"
 TABLE = "| Rule | Behavior without the rule | Source file | Detected by |\n|---|---|---|---|\n"
 RANDOM = "random 1 300"
@@ -230,7 +230,8 @@ class Build:
     def compile(self, name, text):
         """The object of a changed file of src/resource/mirror."""
         entry = next(e for e in self.commands if e["file"].endswith("src/resource/mirror/" + name))
-        source, output = "%s/%s" % (self.work, name), "%s/%s.o" % (self.work, name)
+        source = "%s/%s" % (self.work, name.replace("/", "_"))
+        output = source + ".o"
         with open(source, "w", encoding="utf-8") as f:
             f.write(text)
         words = [w for w in shlex.split(entry["command"]) if w not in ("-Werror", "-MD") and not w.startswith("-W")]
@@ -249,7 +250,7 @@ class Build:
         at = words.index("-o") + 1
         words[at] = output
         for name, made in objects.items():
-            own = [i for i, w in enumerate(words) if w.endswith(".p/%s.o" % name)]
+            own = [i for i, w in enumerate(words) if w.endswith("_mirror_%s.o" % name.replace("/", "_"))]
             if own:
                 words[own[0]] = made
             else:  # before its library, which then has nothing to add
@@ -266,7 +267,7 @@ def play(build, test, objects):
     """What it says when it notices something; None: it does not."""
     kind, *words = test.split()
     if kind == "program":
-        command = [build.directory + "/tests/unit/resource/mirror/test-mirror-program", build.link("src/mirror/haven-mirror", objects), *words]
+        command = [build.directory + "/tests/unit/resource/mirror/test-mirror-program", build.link("bin/haven-mirror", objects), *words]
     else:
         command = [build.link("tests/unit/resource/mirror/test-mirror-" + kind, objects), *([] if kind == "judge" else words)]
     try:

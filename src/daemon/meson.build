@@ -1,0 +1,2 @@
+subdir('supervisor')
+subdir('core')

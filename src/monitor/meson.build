@@ -1,0 +1,3 @@
+subdir('check')
+subdir('watch')
+subdir('alert')

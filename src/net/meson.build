@@ -1,0 +1,4 @@
+subdir('heartbeat')
+subdir('address')
+subdir('cloud')
+subdir('bgp')

@@ -1,0 +1,5 @@
+subdir('disk')
+subdir('pill')
+subdir('fence')
+subdir('etcd')
+subdir('witness')

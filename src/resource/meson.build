@@ -1,0 +1,8 @@
+subdir('database')
+subdir('agent')
+subdir('mount')
+subdir('mirror')
+subdir('gluster')
+subdir('nfs')
+subdir('director')
+subdir('engine')

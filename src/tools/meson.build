@@ -1,0 +1,5 @@
+subdir('web')
+subdir('import')
+subdir('ldirectord')
+subdir('admin')
+subdir('cli')
